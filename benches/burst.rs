@@ -116,6 +116,7 @@ async fn one_of_three(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report)
     let mut pods = Waiting::all(rig, sizes, SECTION_OF_THREE, ADDRESSES_OF_THREE, round).await?;
     let before = bare_rate(rig, count).await?;
     report.say("burst: all wait, three controllers start");
+
     let (cores, started) = (Cpu::now()?, Instant::now());
     let replicas = Replicas::start(rig, &format!("bench-burst3-{round}"), SECTION_OF_THREE).await?;
     let arrived = pods.receivers.collect(count, LIMIT).await?;
@@ -123,9 +124,11 @@ async fn one_of_three(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report)
     let cpu = replicas.cpu_ms()? / count as f64;
     let cores = Cpu::now()?.cores_since(&cores, started.elapsed().as_secs_f64() * 1_000.0);
     let changes = replicas.sum("kubernetesvault_raft_leader_changes_seen_total", "").await?;
+
     replicas.stop().await?;
     // Pending pods would be served again by the next controller that watches them.
     pods.run(rig).await?;
+
     let after = bare_rate(rig, count).await?;
     let bare = f64::midpoint(before, after);
     report.note(format!(
@@ -133,6 +136,7 @@ async fn one_of_three(rig: &Rig, sizes: &Sizes, round: u16, report: &mut Report)
          ({before:.0} before, {after:.0} after); {cpu:.2} ms of CPU per delivery in all three; {changes} changes of \
          leader, the first one included; cores in use from the first exec to the last push: {cores}"
     ));
+
     Ok(rate / bare)
 }
 
@@ -149,6 +153,7 @@ pub(crate) async fn with_settings(
     let mut arrived = pods.receivers.collect(1, LIMIT).await?;
     let (cores, first) = (Cpu::now()?, Instant::now());
     arrived.extend(pods.receivers.collect(pods.pods.len() - 1, LIMIT).await?);
+
     let cores = Cpu::now()?.cores_since(&cores, first.elapsed().as_secs_f64() * 1_000.0);
     controller.stop().await?;
     pods.run(rig).await?;
@@ -200,6 +205,7 @@ impl Waiting {
             let address = waiting.address(n);
             waiting.receivers.listen(address).await?;
         }
+
         waiting.say_running(rig).await?;
         Ok(waiting)
     }
@@ -233,6 +239,7 @@ async fn surplus(rig: &Rig, controller: &Controller, pods: &Waiting, kept_before
     tokio::time::sleep_until((last + LAG).into()).await;
     pods.run(rig).await?;
     tokio::time::sleep(Duration::from_secs(2)).await;
+
     let asked = controller.metric("kubernetesvault_vault_secret_id_requests_total", SECTION).await?;
     let (kept, count) = (kept(rig).await? - kept_before, pods.pods.len());
     ensure!(kept >= count, "Vault has {kept} secret_ids for {count} pods");
@@ -254,10 +261,12 @@ async fn bare_rate(rig: &Rig, count: usize) -> Result<f64> {
         answer.bytes().await?;
         Ok(())
     };
+
     let all = async |count: usize| -> Result<()> {
         stream::iter(0..count).map(|_| ask()).buffer_unordered(IN_FLIGHT).try_collect().await
     };
     all(IN_FLIGHT * 4).await?;
+
     let start = Instant::now();
     all(count).await?;
     Ok(count as f64 / start.elapsed().as_secs_f64())

@@ -37,11 +37,13 @@ pub(crate) async fn measure(rig: &Rig, controller: &Controller, sizes: &Sizes, r
         latencies(rig, SECTION, 0, sizes).await?;
     report.row("delivery_p50_ms", p50, "ms", Target::AtMost(15.0), "9500");
     report.row("delivery_p99_ms", p99, "ms", Target::AtMost(50.0), "19600");
+
     let unreached = controller.metric("kubernetesvault_incidents_total", "unreached").await?;
     report.note(format!(
         "delivery: {pods} pods ({unreached} dials failed so far); from the status patch being sent; from the API \
          server's answer to it: p50 {answered_p50:.1}, p99 {answered_p99:.1} ms"
     ));
+
     Ok(())
 }
 
@@ -53,6 +55,7 @@ pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Size
     for number in 0..sizes.deliveries {
         receivers.listen(address(number)).await?;
     }
+
     let span = PACE * u32::from(sizes.deliveries);
     let starts = pods.iter().zip(0..).map(|(pod, number)| start_at_random(rig, pod, address(number), span));
     let (patched, arrived) = tokio::try_join!(try_join_all(starts), receivers.collect(pods.len(), LIMIT))?;
@@ -62,11 +65,13 @@ pub(crate) async fn latencies(rig: &Rig, section: &str, block: u16, sizes: &Size
         sent_to_post.push(milliseconds(at, sent));
         answered_to_post.push(milliseconds(at, answered));
     }
+
     fake_pods::for_all(&pods, |n, pod| {
         let ip = address(u16::try_from(n).unwrap_or_default());
         async move { fake_pods::set_running(&rig.client, pod, ip, &container_id(pod)).await }
     })
     .await?;
+
     Ok(Latencies {
         p50: quantile(&mut sent_to_post, 0.5)?,
         p99: quantile(&mut sent_to_post, 0.99)?,

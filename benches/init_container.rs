@@ -29,18 +29,22 @@ const MIB: f64 = 1_048_576.0;
 pub(crate) async fn at_rest(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("init container at rest");
     let size = std::fs::metadata(&rig.init)?.len() as f64 / MIB;
+
     let directory = rig.bed.directory().join("at-rest");
     std::fs::create_dir(&directory)?;
+
     let (mut listening, mut resident) = (Vec::new(), Vec::new());
     for _ in 0..sizes.init_starts {
         let before = Instant::now();
         let mut child = start(&rig.init, "none", &directory)?;
+
         let after = tokio::task::spawn_blocking(move || wait_until_listening(before)).await??;
         listening.push(after.as_secs_f64() * 1_000.0);
         tokio::time::sleep(Duration::from_millis(50)).await;
         resident.push(rss_kib(child.id().context("the init container has exited")?)? / 1_024.0);
         child.kill().await?;
     }
+
     report.row("init_size_mib", size, "MiB", Target::AtMost(6.0), "7.6");
     report.row("init_rss_mib", quantile(&mut resident, 0.5)?, "MiB", Target::AtMost(4.0), "9.5");
     report.row("init_listen_ms", quantile(&mut listening, 0.5)?, "ms", Target::AtMost(5.0), "6.9");
@@ -60,8 +64,10 @@ pub(crate) async fn start_to_token(
     for number in 0..sizes.init_starts {
         took.push(one_token(rig, number, &role_id).await?);
     }
+
     let p90 = quantile(&mut took, 0.9)?;
     report.row("start_to_token_p50_ms", quantile(&mut took, 0.5)?, "ms", Target::AtMost(40.0), "-");
+
     let unreached = controller.metric("kubernetesvault_incidents_total", "unreached").await?;
     report.note(format!("start to token: {} starts, p90 {p90:.1} ms; {unreached} dials failed", took.len()));
     Ok(())
@@ -79,15 +85,18 @@ pub(crate) async fn vault_agent(rig: &Rig, sizes: &Sizes, report: &mut Report) -
         let before = Instant::now();
         let mut child = command.arg("-exit-after-auth").spawn().context("cannot start Vault Agent")?;
         let (status, most) = most_memory(&mut child).await?;
+
         took.push(before.elapsed().as_secs_f64() * 1_000.0);
         resident.push(most / 1_024.0);
         ensure!(status.success() && token.is_file(), "Vault Agent exited with {status}");
     }
+
     let row = |name| report.value(name);
     let (our_time, our_memory) = (row("start_to_token_p50_ms")?, row("init_rss_mib")?);
     let time = quantile(&mut took, 0.5)?;
     report.row("vault_agent_token_p50_ms", time, "ms", Target::AtLeast(our_time), "-");
     report.row("vault_agent_rss_mib", quantile(&mut resident, 0.5)?, "MiB", Target::AtLeast(our_memory), "-");
+
     let size = std::fs::metadata(vault.program())?.len() as f64 / MIB;
     report.note(format!("Vault Agent: the targets are what our init container takes; its binary has {size:.0} MiB"));
     Ok(())
@@ -110,14 +119,18 @@ async fn one_token(rig: &Rig, number: u16, role_id: &str) -> Result<f64> {
     let pod = FakePod::asking_for(SECTION, &format!("pod-{number}"), SECTION);
     let (ip, id) = (simulated_ip(100 + number), format!("containerd://{}", pod.name));
     fake_pods::create_pending(&rig.client, &pod).await?;
+
     let directory = rig.bed.directory().join(format!("token-{number}"));
     std::fs::create_dir(&directory)?;
+
     let before = Instant::now();
     let mut child = start(&rig.init, role_id, &directory)?;
     fake_pods::set_init_running(&rig.client, &pod, ip, &id, 0).await?;
+
     let status = timeout(LIMIT, child.wait()).await.context("the init container does not end")??;
     let took = before.elapsed().as_secs_f64() * 1_000.0;
     ensure!(status.success() && directory.join("vault-token").is_file(), "the init container exited with {status}");
+
     fake_pods::set_running(&rig.client, &pod, ip, &id).await?;
     Ok(took)
 }
@@ -143,5 +156,6 @@ fn wait_until_listening(before: Instant) -> Result<Duration> {
         }
         std::thread::park_timeout(POLL);
     }
+
     bail!("the init container does not listen")
 }

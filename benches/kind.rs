@@ -29,12 +29,14 @@ pub(crate) fn take_over(report: &mut Report) -> Result<()> {
             .note("no rows of kind: `make kind-smoke` measures them, on a machine with a container engine".to_owned());
         return Ok(());
     };
+
     let rows: Vec<Value> = serde_json::from_str(&text).with_context(|| format!("cannot read {}", path.display()))?;
     for name in ROWS {
         let row = rows.iter().find(|row| row["name"] == name).with_context(|| format!("no {name}"))?;
         let number = |key: &str| row[key].as_f64().with_context(|| format!("{name} without {key}"));
         report.row(name, number("value")?, "ms", Target::AtMost(number("target")?), "");
     }
+
     report.note("the rows of kind are those of its last run".to_owned());
     Ok(())
 }

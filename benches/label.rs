@@ -69,6 +69,7 @@ async fn added_ms(pods: &Api<Pod>, plain: &Pod, labelled: &Pod, count: u16) -> R
             ensure!(is_changed(&created) == has_label, "the policy must change only the pod with the label");
         }
     }
+
     Ok(quantile(&mut with, 0.5)? - quantile(&mut without, 0.5)?)
 }
 
@@ -77,8 +78,10 @@ async fn install_policies(rig: &Rig) -> Result<()> {
     let version = rig.bed.control_plane().mutating_policy_version();
     let mut manifests = Command::new(&rig.controller);
     manifests.args(["manifests", "quick-start", "--watch-namespace", NAMESPACE]);
+
     let output = manifests.args(["--injection", "--injection-api-version", version]).output().await?;
     ensure!(output.status.success(), "manifests: {}", String::from_utf8_lossy(&output.stderr));
+
     let stream = String::from_utf8(output.stdout)?;
     let policies: Vec<&str> =
         stream.split("\n---\n").filter(|object| object.contains("apiVersion: admissionregistration")).collect();

@@ -21,6 +21,7 @@ const QUOTA: &str = "10000";
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     for (round, lease) in (0..).zip(LEASES_MS) {
         report.say(&format!("a lease of {lease} ms"));
+
         // Created first, because it can be removed only after the replicas.
         let limits = (0..3).map(CpuLimit::new).collect::<Result<Vec<_>>>()?;
         let settings = Settings { lease_ms: Some(lease), ..Settings::default() };
@@ -29,15 +30,19 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         let gaps = gaps_ms(rig, &mut replicas, Failure::Kill, first..first + sizes.fail_overs).await?;
         report.note(format!("lease of {lease} ms: fail-over in {:.0} ms", median(gaps)?));
         replicas.settled().await?;
+
         for (limit, controller) in limits.iter().zip(&replicas.controllers) {
             fs::write(limit.0.join("cgroup.procs"), controller.local.process.id()?.to_string())?;
         }
+
         let steady = async { delivery::latencies(rig, SECTION, 2 + round, sizes).await.map(drop) };
         report.note(format!("  with 100m, 10 pods a second: {}", losses(&replicas, steady).await?));
+
         let burst = burst::serve(rig, sizes, SECTION, round);
         report.note(format!("  with 100m, {} pods at once: {}", sizes.burst, losses(&replicas, burst).await?));
         replicas.stop().await?;
     }
+
     Ok(())
 }
 
@@ -49,6 +54,7 @@ async fn losses(replicas: &Replicas, work: impl Future<Output = Result<()>>) -> 
     };
     let before = counters().await?;
     work.await?;
+
     let after = counters().await?;
     Ok(format!("{:.0} elections, {:.0} secret_ids never sent", after.0 - before.0, after.1 - before.1))
 }

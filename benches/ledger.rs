@@ -99,6 +99,7 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
         owner: "bench/ledger/".to_owned(),
         now: SystemClock.now(),
     };
+
     let marker = marker::claim(&store, claimant.clone()).await?;
     let options = Options {
         listen: SocketAddr::new(me.address, RAFT_PORT),
@@ -123,8 +124,10 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
         rollback_window: Duration::ZERO,
         random,
     };
+
     let (service, handle, leaderships) = Service::new(options);
     tokio::spawn(record_leaders(leaders.clone(), handle.clone(), leaderships));
+
     let stop = CancellationToken::new();
     let (thread, _) = RaftThread::start(service.run(stop.clone()))?;
     Ok(Node { handle, directory, stop, _thread: thread })
@@ -143,6 +146,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let secret = SecretString::from("a secret of a benchmark that runs on one machine alone");
     let scope = Scope { namespace: "bench".to_owned(), service: "ledger".to_owned(), cluster: String::new() };
     let identity = ClusterIdentity::derive(&scope, &secret, None)?;
+
     let list = Arc::new(List(watch::Sender::new(0), parking_lot::Mutex::new((0..3).map(listed).collect())));
     let leaders = Leaders::new(None);
     let nodes = try_join_all((0..3).map(|n| start(rig, &list, &identity, &leaders, n))).await?;
@@ -153,44 +157,57 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         Ok(nodes.iter().filter_map(|node| node.handle.status()).any(leads_three).then_some(()))
     })
     .await?;
+
     let work = Work { leaders: leaders.subscribe(), numbers: Arc::default() };
     work.deliver(DELIVERIES / 10).await?;
+
     let since = Instant::now();
     work.deliver(DELIVERIES).await?;
+
     let rate = DELIVERIES as f64 / since.elapsed().as_secs_f64();
     report.row("ledger_deliveries_per_s", rate, "/s", Target::AtLeast(2_000.0), "-");
+
     if sizes.million {
         let before = term(&nodes)?;
         report.say("the ledger alone: a million deliveries");
+
         let since = Instant::now();
         work.deliver(MILLION - DELIVERIES - DELIVERIES / 10).await?;
         report.note(format!("a million deliveries: {:.0} s with both cores busy", since.elapsed().as_secs_f64()));
+
         let most = nodes.iter().map(|node| rocks::disk_bytes(&node.directory)).collect::<io::Result<Vec<_>>>()?;
         let most = most.into_iter().max().unwrap_or_default() as f64 / MIB;
         report.row("disk_mib_1m", most, "MiB", Target::AtMost(64.0), "-");
         report.say("the ledger alone: on until ten minutes have passed");
+
         while since.elapsed() < BURSTS {
             work.deliver(DELIVERIES).await?;
         }
+
         // Each election is a new term; failed elections count as well.
         let changes = term(&nodes)? - before;
         report.row("leader_changes_under_burst", changes as f64, "", Target::AtMost(0.0), "-");
     }
+
     let leader = work.leader()?;
     let entries = leader.handle.status().and_then(|seen| seen.last).context("no log")?;
     ensure!(entries >= 100_000, "only {entries} entries");
+
     let since = Instant::now();
     list.1.lock().push(listed(3));
     list.0.send_modify(|count| *count += 1);
+
     let newcomer = start(rig, &list, &identity, &leaders, 3).await?;
     poll_until("a newcomer that has all entries", LIMIT, || async {
         Ok(newcomer.handle.status().is_some_and(|seen| seen.applied >= Some(entries)).then_some(()))
     })
     .await?;
     report.row("catch_up_100k_s", since.elapsed().as_secs_f64(), "s", Target::AtMost(5.0), "-");
+
     for node in nodes.iter().chain([&newcomer]) {
         node.stop.cancel();
     }
+
     Ok(())
 }
 
@@ -219,9 +236,11 @@ impl Work {
                 Ok::<(), anyhow::Error>(())
             })
         });
+
         for worker in workers.collect::<Vec<_>>() {
             worker.await??;
         }
+
         Ok(())
     }
 
@@ -234,6 +253,7 @@ impl Work {
             let number = self.numbers.fetch_add(1, Ordering::Relaxed);
             let Err(error) = propose(&handle, delivery(number, author)?).await else { return Ok(()) };
             ensure!(since.elapsed() < LIMIT, "a delivery is not written: {error:#}");
+
             // The same node may also become the leader again.
             let _ = timeout(ELECTION, leaders.changed()).await;
         }
@@ -261,6 +281,7 @@ fn delivery(number: u64, by: Proposer) -> Result<[Command; 3]> {
         container_id: ContainerId::from(format!("containerd://{number:064x}").as_str()),
         generation: 0,
     };
+
     let attempt = AttemptId::from(format!("{number:032x}").as_str());
     let pod = PodRef { namespace: "production".into(), name: format!("web-7d9f8b6c5-{number:05x}").into(), uid };
     let at = SystemClock.now();
@@ -268,6 +289,7 @@ fn delivery(number: u64, by: Proposer) -> Result<[Command; 3]> {
         wrapping: format!("{number:024x}").into(),
         secret_id: Some(format!("2f1e0d3c-4b5a-6978-8796-{number:012x}").into()),
     };
+
     Ok([
         Command::Claim(Claim {
             key: key.clone(),

@@ -35,9 +35,11 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         let ours = start(NAMESPACES[0], None).await?;
         let theirs = start(NAMESPACES[1], Some(released.clone())).await?;
         let before = (ours.cpu_ms()?, theirs.cpu_ms()?);
+
         live(rig, sizes.burst).await?;
         // A controller that serves a later pod has handled all deletions.
         live(rig, 1).await?;
+
         let pods = f64::from(sizes.burst);
         let (now, then) = ((ours.cpu_ms()? - before.0) / pods, (theirs.cpu_ms()? - before.1) / pods);
         report.note(format!("whole life of {pods} pods: {now:.2} ms of CPU a pod, {then:.2} ms with 25beebf"));
@@ -45,6 +47,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         ours.stop().await?;
         theirs.stop().await?;
     }
+
     report.row("cpu_per_pod_life_ratio", quantile(&mut ratios, 0.5)?, "", Target::AtMost(1.1), "");
     Ok(())
 }
@@ -59,6 +62,7 @@ async fn live(rig: &Rig, count: u16) -> Result<()> {
     for n in 0..pods.len() {
         receivers.listen(address(n)).await?;
     }
+
     fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(client, pod)).await?;
     fake_pods::for_all(&pods, |n, pod| fake_pods::set_init_running(client, pod, address(n), id, 0)).await?;
     receivers.collect(pods.len(), LIMIT).await?;

@@ -63,6 +63,7 @@ pub(crate) fn measure(report: &mut Report) -> Result<()> {
     report.row("lint_5_mib_ms", small_ms, "ms", Target::AtMost(2_000.0), "");
     report.row("lint_5_mib_peak_mib", small_mib, "MiB", Target::AtMost(200.0), "");
     report.row("lint_50_to_5_ratio", large_ms / small_ms, "", Target::AtMost(12.0), "");
+
     // These 7,000 workloads are more than the policies get. The release must still pass.
     fix(release(SMALL_BYTES, usize::MAX)?.path()).map(drop)
 }
@@ -73,6 +74,7 @@ fn release(bytes: usize, with_references: usize) -> Result<tempfile::NamedTempFi
         let application = if number < with_references { APPLICATION } else { &plain };
         application.replace("NUMBER", &format!("{number:06}"))
     };
+
     let release: String = (0..bytes / APPLICATION.len()).map(copy).collect();
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, release)?;
@@ -88,6 +90,7 @@ fn measure_release(bytes: usize, with_references: usize) -> Result<(f64, f64)> {
         peak = peak.max(fix(file.path())?);
         times.push(started.elapsed().as_secs_f64() * 1_000.0);
     }
+
     Ok((quantile(&mut times, 0.5)?, peak))
 }
 
@@ -95,10 +98,12 @@ fn measure_release(bytes: usize, with_references: usize) -> Result<(f64, f64)> {
 fn fix(release: &Path) -> Result<f64> {
     let mut command = Command::new(programs::controller()?);
     command.args(["lint", "--fix", "--approle=shop.app"]).arg(release).stdout(Stdio::piped()).stderr(Stdio::null());
+
     let mut child = command.spawn()?;
     let mut output = child.stdout.take().context("no output")?;
     // It writes only after all its work, and then waits for the pipe.
     output.read_exact(&mut [0]).context("lint has refused the release")?;
+
     let peak = peak_kib(child.id())? / 1_024.0;
     io::copy(&mut output, &mut io::sink())?;
     ensure!(child.wait()?.success(), "lint has failed");

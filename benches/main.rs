@@ -136,11 +136,13 @@ async fn measure(section: Section, rig: &Rig, sizes: &Sizes, report: &mut Report
 async fn measure_deliveries(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     let mut quiet = memory::Quiet::start(rig).await?;
     init_container::at_rest(rig, sizes, report).await?;
+
     let mut controller = Controller::start(rig, "bench-main", SERVED).await?;
     controller.wait_until_ready().await?;
     init_container::start_to_token(rig, &controller, sizes, report).await?;
     init_container::vault_agent(rig, sizes, report).await?;
     delivery::measure(rig, &controller, sizes, report).await?;
+
     controller.stop().await?;
     burst::measure(rig, sizes, report).await?;
     ledger::measure(rig, sizes, report).await?;

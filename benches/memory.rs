@@ -39,10 +39,13 @@ impl Quiet {
         fake_pods::create_namespace(&rig.client, "quiet").await?;
         let mut controller = Controller::start(rig, QUIET_USER, "quiet").await?;
         controller.wait_until_ready().await?;
+
         let log = rig.bed.control_plane().audit_log();
         poll_until("first list in the audit log", LIMIT, || async { Ok((lists_in(&log)? > 0).then_some(())) }).await?;
+
         // A new leader also lists its ConfigMaps and the running pods. From then on it is idle.
         tokio::time::sleep(Duration::from_secs(3)).await;
+
         let lists = lists_in(&log)?;
         Ok(Self { controller, since: Instant::now(), lists })
     }
@@ -53,6 +56,7 @@ impl Quiet {
         report.say(&format!("idle controller: {:.0} s more", missing.as_secs_f64()));
         tokio::time::sleep(missing).await;
         self.controller.wait_until_ready().await?;
+
         let lists = lists_in(&rig.bed.control_plane().audit_log())?.saturating_sub(self.lists);
         let observed = self.since.elapsed().as_secs_f64();
         let scaled = if observed >= TEN_MINUTES { lists as f64 } else { lists as f64 * TEN_MINUTES / observed };
@@ -63,6 +67,7 @@ impl Quiet {
             self.controller.cpu_ms()?,
             self.controller.rss_kib()? / KIB_PER_MIB
         ));
+
         Ok(())
     }
 }
@@ -72,13 +77,16 @@ impl Quiet {
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     let alone = idle(rig, report).await?;
     report.say("memory: creating running pods");
+
     let start = Instant::now();
     fake_pods::create_namespace(&rig.client, CROWD).await?;
     etcd::create_running_pods(rig, CROWD, sizes.running).await?;
     report.note(format!("{}; made in {:.0} s", etcd::describe(rig).await?, start.elapsed().as_secs_f64()));
+
     let mut controller = Controller::start(rig, "bench-crowd", "~.").await?;
     controller.wait_until_ready().await?;
     tokio::time::sleep(REST).await;
+
     let crowded = controller.rss_kib()?;
     report.row("rss_mib_20k_running", crowded / KIB_PER_MIB, "MiB", Target::AtMost(alone + 1.0), "625");
     pending(rig, sizes, report, &controller, crowded).await?;
@@ -90,6 +98,7 @@ async fn idle(rig: &Rig, report: &mut Report) -> Result<f64> {
     let mut controller = Controller::start(rig, "bench-idle", "~.").await?;
     controller.wait_until_ready().await?;
     tokio::time::sleep(REST).await;
+
     let resident = controller.rss_kib()? / KIB_PER_MIB;
     report.note(format!("a controller alone, in a cluster without pods: {resident:.1} MiB resident"));
     controller.stop().await?;
@@ -101,10 +110,12 @@ async fn pending(rig: &Rig, sizes: &Sizes, report: &mut Report, controller: &Con
     let count = usize::from(sizes.pending);
     let pods = rig.create_pods(PENDING, "pod", count).await?;
     tokio::time::sleep(REST).await;
+
     let waiting = controller.rss_kib()?;
     report.say("memory: their init containers start");
     Receivers::serve_all(rig, &pods, ADDRESSES, LIMIT).await?;
     tokio::time::sleep(REST).await;
+
     let delivered = controller.rss_kib()?;
     let each = |kib: f64| (kib - before) / count as f64;
     report.row("rss_kib_per_pending", each(delivered), "KiB", Target::AtMost(4.0), "-");
@@ -114,6 +125,7 @@ async fn pending(rig: &Rig, sizes: &Sizes, report: &mut Report, controller: &Con
          started it was {:.2} KiB",
         each(waiting)
     ));
+
     Ok(())
 }
 

@@ -25,10 +25,12 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     for namespace in [CHECKED, UNCHECKED] {
         fake_pods::create_namespace(&rig.client, namespace).await?;
     }
+
     install_warnings(rig, CHECKED, &["-missing-label", NO_EFFECT]).await?;
     let forgotten = pod(1, "vault:secret/a#k");
     poll_until("the warning", LIMIT, async || Ok(is_warned(rig, CHECKED, &forgotten).await?.then_some(()))).await?;
     ensure!(!is_warned(rig, UNCHECKED, &forgotten).await?, "the policy must see only one namespace");
+
     for (row, containers, most) in [("unlabelled_added_p50_ms", 2, 1.0), ("unlabelled_50_added_p50_ms", 50, 5.0)] {
         // Without a reference, the policy reads all variables.
         let pod = pod(containers, "an ordinary value");
@@ -42,8 +44,10 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
                 times.push(before.elapsed().as_secs_f64() * 1_000.0);
             }
         }
+
         report.row(row, quantile(&mut with, 0.5)? - quantile(&mut without, 0.5)?, "ms", Target::AtMost(most), "-");
     }
+
     Ok(())
 }
 

@@ -45,6 +45,7 @@ const REFUSED: [(&str, &str); 2] = [
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("three replicas with metrics over mutual TLS: starting");
+
     let own = Certificates::new("the CA of scrapers")?;
     let tls = MetricsTls { section: own.write(rig.bed.directory())?, scraper: own.scraper()? };
     let settings = Settings { metrics_tls: Some(tls), ..Settings::default() };
@@ -65,8 +66,10 @@ async fn slowdown(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mu
         let block = BLOCKS + 2 * round;
         let (cores, since) = (Cpu::now()?, Instant::now());
         alone.push(delivery::latencies(rig, SECTION, block, sizes).await?.p50);
+
         let quiet = Cpu::now()?.cores_since(&cores, since.elapsed().as_secs_f64() * 1_000.0);
         report.say("operators: deliveries with rejected clients");
+
         let (cores, since) = (Cpu::now()?, Instant::now());
         let (p50, handshakes) = with_rejected_clients(rig, replicas, &rejected_clients, block + 1, sizes).await?;
         let busy = Cpu::now()?.cores_since(&cores, since.elapsed().as_secs_f64() * 1_000.0);
@@ -79,9 +82,11 @@ async fn slowdown(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mu
             handshakes.refused[0],
             handshakes.refused[1],
         ));
+
         visited.push(p50);
         rates.push(handshakes.rate);
     }
+
     let (without, with) = (quantile(&mut alone, 0.5)?, quantile(&mut visited, 0.5)?);
     report.row("stranger_slowdown", with / without, "", Target::AtMost(1.2), "-");
     report.note(format!(
@@ -89,6 +94,7 @@ async fn slowdown(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mu
          handshakes a second",
         quantile(&mut rates, 0.0)?
     ));
+
     Ok(())
 }
 
@@ -106,6 +112,7 @@ async fn with_rejected_clients(
     let knocking = tokio::spawn(rejected_clients.clone().connect(ports(replicas, leader), stop.clone()));
     let latencies = delivery::latencies(rig, SECTION, block, sizes).await;
     stop.cancel();
+
     let (handshakes, p50) = (knocking.await?, latencies?.p50);
     let least = f64::from(rejected_clients::RATE) * LEAST;
     if handshakes.rate < least {
@@ -113,11 +120,13 @@ async fn with_rejected_clients(
         return Err(handshakes.odd.unwrap_or_else(|| anyhow::anyhow!("the machine is too busy for more")))
             .context(rate);
     }
+
     let after = refused(&replicas.controllers[leader]).await?;
     for port in 0..REFUSED.len() {
         let (seen, made) = (after[port] - before[port], f64::from(handshakes.refused[port]));
         ensure!(seen >= made, "{} counts {seen} of {made} rejected clients", REFUSED[port].0);
     }
+
     ensure!(replicas.settled().await? == leader, "the replica with the rejected clients has lost its leadership");
     Ok((p50, handshakes))
 }
@@ -141,15 +150,18 @@ async fn half_open(
         ensure!(page.error_for_status()?.text().await?.contains("kubernetesvault_"), "a scraper got no page");
         Ok((open.len(), since.elapsed()))
     };
+
     let deliveries = delivery::latencies(rig, SECTION, BLOCKS + 2 * ROUNDS, sizes);
     let ((ports, scraped), latencies) = tokio::try_join!(visits, deliveries)?;
     ensure!(replicas.settled().await? == leader, "half-open handshakes brought another leader");
+
     report.note(format!(
         "half-open handshakes: {HALF_OPEN} at each of {ports} ports of the leader; a new scraper had its page \
          after {:.0} ms, deliveries meanwhile took {:.1} ms (p50)",
         scraped.as_secs_f64() * 1_000.0,
         latencies.p50
     ));
+
     Ok(())
 }
 
@@ -172,14 +184,17 @@ async fn pages(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mut R
     report.say("metrics: the init containers of half of them start");
     Receivers::serve_all(rig, &pods[..count], ADDRESSES, LIMIT).await?;
     tokio::time::sleep(REST).await;
+
     let leader = replicas.settled().await?;
     report.say("metrics: reading pages");
+
     let (mut slowest, mut largest, mut each) = (0.0_f64, 0.0_f64, Vec::new());
     for (n, read) in read(&replicas.controllers).await?.into_iter().enumerate() {
         let role = if n == leader { "the leader" } else { "a follower" };
         each.push(format!("{role} p50 {:.2}, p99 {:.2}, CPU {:.2} ms a page", read.p50, read.p99, read.cpu));
         (slowest, largest) = (slowest.max(read.p99), largest.max(read.kib));
     }
+
     report.row("metrics_p99_ms", slowest, "ms", Target::AtMost(5.0), "-");
     report.row("metrics_kib", largest, "KiB", Target::AtMost(64.0), "-");
     report.note(format!(
@@ -187,6 +202,7 @@ async fn pages(rig: &Rig, replicas: &mut Replicas, sizes: &Sizes, report: &mut R
         2 * count,
         each.join("; ")
     ));
+
     Ok(())
 }
 
@@ -211,6 +227,7 @@ async fn read(replicas: &[Controller]) -> Result<Vec<Pages>> {
             took[n].push(start.elapsed().as_secs_f64() * 1_000.0);
         }
     }
+
     let used = cpu()?.into_iter().zip(before).map(|(after, before)| (after - before) / f64::from(SCRAPES));
     let page = |((took, largest), cpu): ((&mut Vec<f64>, usize), f64)| {
         let (p50, p99) = (quantile(took, 0.5)?, quantile(took, 0.99)?);

@@ -57,6 +57,7 @@ pub(crate) async fn at_rest(replicas: &Replicas) -> Result<Idle> {
     tokio::time::sleep(REST).await;
     let (before, since) = (replicas.cpu_ms()?, Instant::now());
     tokio::time::sleep(REST).await;
+
     let busy = replicas.cpu_ms()? - before;
     let share = busy / (since.elapsed().as_secs_f64() * 1_000.0) / f64::from(COUNT) * 100.0;
     let resident: Result<Vec<f64>> = replicas.controllers.iter().map(Controller::rss_kib).collect();
@@ -130,6 +131,7 @@ async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u1
     let id = container_id(&pod);
     fake_pods::create_pending(&rig.client, &pod).await?;
     fake_pods::set_init_running(&rig.client, &pod, ip, &id, 0).await?;
+
     // The pod waits: a replica has tried to reach it.
     let dialled = replicas.sum("kubernetesvault_incidents_total", "unreached").await?;
     let (watching, before) = (&replicas.controllers[leader], dialled);
@@ -138,31 +140,38 @@ async fn gap_ms(rig: &Rig, replicas: &mut Replicas, failure: Failure, number: u1
         Ok((now > 0.0 || now > before).then_some(()))
     })
     .await?;
+
     let mut receivers = Receivers::new()?;
     let pushed = "kubernetesvault_server_secret_pushes_total";
     let pushes = replicas.controllers[leader].metric(pushed, SECTION).await?;
     let failed_at = Instant::now();
+
     match failure {
         Failure::Kill => replicas.controllers[leader].local.process.signal(Signal::KILL)?,
         Failure::Terminate => replicas.controllers[leader].local.process.signal(Signal::TERM)?,
         Failure::Cut => cut(leader).await?,
     }
+
     receivers.listen(ip).await?;
     let arrived = receivers.collect(1, LIMIT).await?;
     let gap = arrived[&ip].saturating_duration_since(failed_at).as_secs_f64() * 1_000.0;
+
     if failure == Failure::Cut {
         // Its lease is over by now, so a later push would mean two leaders.
         let later = replicas.controllers[leader].metric(pushed, SECTION).await?;
         tokio::time::sleep(CUT_OFF).await;
+
         let last = replicas.controllers[leader].metric(pushed, SECTION).await?;
         ensure!(
             last <= later.max(pushes + 1.0),
             "a leader that was cut off went on pushing: {pushes}, {later}, {last}"
         );
+
         restore_network().await?;
     } else {
         replicas.controllers[leader].local.process.restart().await.context("cannot start a replica again")?;
     }
+
     fake_pods::set_running(&rig.client, &pod, ip, &id).await?;
     Ok(gap)
 }
@@ -177,6 +186,7 @@ async fn cut(leader: usize) -> Result<()> {
             rules.push_str(&format!("add rule inet peers output ip saddr {from} ip daddr {to} drop\n"));
         }
     }
+
     network::run_nft(None, &rules).await
 }
 

@@ -70,8 +70,10 @@ async fn keep_at_rest(rig: &Rig, report: &mut Report) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let file = json!({"clientToken": rig.token, "leaseDuration": 3600, "renewable": true, "vaultAddr": rig.bed.vault()?.address()});
     std::fs::write(directory.path().join("vault-token"), file.to_string())?;
+
     let mut keep = Command::new(&rig.init);
     keep.arg("keep").env_clear().env("VAULT_ROLE_ID", "none").env("CREDENTIALS_PATH", directory.path());
+
     let keep = keep.stderr(Stdio::null()).kill_on_drop(true).spawn()?;
     let pid = keep.id().context("keep has exited")?;
     let cpu_ms_after_rest = async || -> Result<f64> {
@@ -79,6 +81,7 @@ async fn keep_at_rest(rig: &Rig, report: &mut Report) -> Result<()> {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/schedstat"))?;
         Ok(stat.split(' ').next().context("no CPU time")?.parse::<f64>()? / 1e6)
     };
+
     let before = cpu_ms_after_rest().await?;
     report.row("keep_idle_cpu_ms", cpu_ms_after_rest().await? - before, "ms", Target::AtMost(1.0), "-");
     report.row("keep_rss_mib", rss_kib(pid)? / 1_024.0, "MiB", Target::AtMost(4.0), "-");

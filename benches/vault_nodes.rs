@@ -101,9 +101,11 @@ impl<'a> Bench<'a> {
         let vault = VaultCluster::start(None, rand::random()).await?;
         let api = &vault.active().await?.api;
         api.set_up_app(ROLE).await?;
+
         for name in FILES {
             api.write_secret(&format!("{ROLE}/{name}"), &json!({"password": name})).await?;
         }
+
         let account_token = Some(rig.enable_kubernetes_auth(api, ROLE).await?);
         let login = Login { address: vault.address().to_owned(), ca: Some(vault.both_cas_file()), account_token };
         Ok(Self { rig, vault, login })
@@ -118,10 +120,12 @@ impl<'a> Bench<'a> {
             Fault::Frozen | Fault::ActiveFrozen => node.freeze().await?,
             Fault::ActiveKilled => node.kill().await,
         }
+
         let pods = (0..PODS).map(async |number| {
             sleep(ARRIVAL_INTERVAL * number).await;
             self.start_pod(client, self.rig.bed.directory().join(format!("{fault:?}-{client:?}-{number}"))).await
         });
+
         let election = async { vault.active().await.map(|_| Instant::now()) };
         let (starts, elected) = tokio::try_join!(try_join_all(pods), election)?;
         node.kill().await;
@@ -146,6 +150,7 @@ impl<'a> Bench<'a> {
             Client::Init => self.init_command(&directory, &FILES)?,
             Client::Agent => self.agent_command(&directory).await?,
         };
+
         let began = Instant::now();
         let status = timeout(POD_LIMIT, command.status()).await.ok().transpose()?;
         let has_files = FILES.iter().all(|name| directory.join("files").join(name).is_file());
@@ -155,6 +160,7 @@ impl<'a> Bench<'a> {
     fn init_command(&self, directory: &Path, files: &[&str]) -> Result<Command> {
         std::fs::create_dir_all(directory.join("files"))?;
         let lines: String = files.iter().map(|name| format!("{name}=secret/{ROLE}/{name}#password\n")).collect();
+
         let mut command = Command::new(&self.rig.init);
         command.env_clear().env("VAULT_ADDR", &self.login.address).env("VAULT_CACERT", self.vault.both_cas_file());
         command.env("VAULT_AUTH_ROLE", ROLE);
@@ -163,6 +169,7 @@ impl<'a> Bench<'a> {
             .env("CREDENTIALS_PATH", directory)
             .env("SECRET_FILES", lines)
             .env("SECRETS_PATH", directory.join("files"));
+
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
         Ok(command)
     }
@@ -183,10 +190,13 @@ impl<'a> Bench<'a> {
         let api = &self.vault.active().await?.api;
         let log = self.rig.bed.directory().join("nodes-audit.log");
         api.write("sys/audit/file", &json!({"type": "file", "options": {"file_path": log}})).await?;
+
         let mut command = self.init_command(&self.rig.bed.directory().join("audited"), &FILES[..1])?;
         ensure!(command.status().await?.success(), "the init container has failed");
         ensure!(timeout(SIDECAR_START, command.arg("keep").status()).await.is_err(), "the sidecar has exited");
+
         api.delete("sys/audit/file").await?;
+
         let entries: Vec<Value> =
             std::fs::read_to_string(log)?.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
         let requests = entries.iter().filter(|entry| entry["type"] == "request");

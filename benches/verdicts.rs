@@ -32,6 +32,7 @@ const LOG_LINE: &str =
 pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
     report.say("the command secrets");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
+
     let summaries = Arc::new(write_secrets(rig).await?);
     let shared = Arc::clone(&summaries);
     let logs: log_server::Logs = Arc::new(move |_, pod, _| {
@@ -39,6 +40,7 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
         Ok(LOG_LINE.repeat(200) + &shared[number / PODS_PER_WORKLOAD])
     });
     let server = log_server::start(&rig.client, fake_pods::NODE, BRIDGE_IP, logs).await?;
+
     let golden = std::fs::read(repository().join("tests/manifests/injection/golden/results/keep.yaml"))?;
     let golden: Value = serde_yaml::from_slice(&golden)?;
     let mut medians = Vec::new();
@@ -55,6 +57,7 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
         }
         medians.push(quantile(&mut seconds, 0.5)?);
     }
+
     report.row("verdicts_5k_s", medians[1], "s", Target::AtMost(15.0), "-");
     report.row("verdicts_5k_peak_mib", peak_mib, "MiB", Target::AtMost(100.0), "-");
     report.row("verdicts_5k_to_500_ratio", medians[1] / medians[0], "", Target::AtMost(12.0), "-");
@@ -101,6 +104,7 @@ async fn measure_watcher(rig: &Rig, report: &mut Report) -> Result<()> {
 async fn write_secrets(rig: &Rig) -> Result<Vec<String>> {
     let vault = rig.bed.vault()?;
     vault.write("sys/mounts/verdicts", &json!({"type": "kv-v2"})).await?;
+
     let mut summaries = Vec::new();
     for workload in 0..PODS / PODS_PER_WORKLOAD {
         // A new KV store refuses writes for a moment.
@@ -112,6 +116,7 @@ async fn write_secrets(rig: &Rig) -> Result<Vec<String>> {
         let source = json!({"source": format!("verdicts/{workload}"), "kind": "versioned", "version": version});
         summaries.push(format!("secrets={}", json!({"sources": [source]})));
     }
+
     Ok(summaries)
 }
 
@@ -121,11 +126,13 @@ fn pod(golden: &Value, number: usize, summary: &str) -> Value {
     let mut pod = golden.clone();
     pod["metadata"]["name"] = json!(format!("pod-{number}"));
     pod["metadata"]["annotations"]["pod.boostport.com/vault-secret-files"] = json!(format!("a=verdicts/{workload}#k"));
+
     // The garbage collector leaves the pods of an unknown kind alone.
     let name = format!("workload-{workload}");
     pod["metadata"]["ownerReferences"] =
         json!([{"apiVersion": "bench.example/v1", "kind": "Workload", "name": name, "uid": name, "controller": true}]);
     pod["spec"]["nodeName"] = json!(fake_pods::NODE);
+
     let mut statuses =
         vec![json!({"name": "vault-init", "state": {"terminated": {"exitCode": 0, "message": summary}}})];
     if workload.is_multiple_of(5) {
@@ -133,6 +140,7 @@ fn pod(golden: &Value, number: usize, summary: &str) -> Value {
     } else {
         pod["spec"]["initContainers"] = json!([golden["spec"]["initContainers"][0]]);
     }
+
     pod["status"] = json!({"phase": "Running", "initContainerStatuses": statuses});
     pod
 }
@@ -145,6 +153,7 @@ async fn create(rig: &Rig, pod: Value) -> Result<()> {
             .request_text(request.header("content-type", "application/json").body(serde_json::to_vec(&pod)?)?)
             .await?;
     }
+
     Ok(())
 }
 
@@ -152,12 +161,15 @@ async fn create(rig: &Rig, pod: Value) -> Result<()> {
 async fn run(rig: &Rig, pods: usize) -> Result<f64> {
     let mut command = Command::new(&rig.controller);
     command.args(["secrets", "-n", NAMESPACE, "--strict", "-o=json"]).envs(rig.bed.variables()?);
+
     let mut child = command.stdout(Stdio::piped()).spawn()?;
     let mut output = child.stdout.take().context("no output")?;
     let mut printed = vec![output.read_u8().await?];
+
     // It prints after all its work. Only the large result fills the pipe, and so keeps the process alive.
     let peak_kib = if pods == PODS { peak_kib(child.id().context("it has exited")?)? } else { 0.0 };
     output.read_to_end(&mut printed).await?;
+
     let rows = serde_json::from_slice::<Value>(&printed)?["workloads"].take();
     ensure!(child.wait().await?.success(), "not all pods are current: {}", rows[0]);
     ensure!(rows.as_array().map(Vec::len) == Some(pods / PODS_PER_WORKLOAD), "workloads are missing");

@@ -25,6 +25,7 @@ impl Certificates {
         // The controllers serve their metrics there.
         params.subject_alt_names.push(SanType::IpAddress(IpAddr::V4(Ipv4Addr::LOCALHOST)));
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+
         let key = testbed::new_key()?;
         let certificate = params.signed_by(&key, &ca)?;
         Ok(Self { ca, certificate, key })
@@ -36,6 +37,7 @@ impl Certificates {
             let path = directory.join(name);
             std::fs::write(&path, pem).with_context(|| format!("cannot write {}", path.display())).map(|()| path)
         };
+
         Ok(json!({
             "certFile": file("metrics.crt", self.certificate.pem())?,
             "certKey": file("metrics.key", self.key.serialize_pem())?,
@@ -53,6 +55,7 @@ impl Certificates {
     pub(crate) fn scraper_config(&self) -> Result<ClientConfig> {
         let mut roots = RootCertStore::empty();
         roots.add(self.ca.der().clone())?;
+
         let key = PrivateKeyDer::try_from(self.key.serialize_der()).map_err(anyhow::Error::msg)?;
         ClientConfig::builder_with_provider(Arc::new(testbed::tls_provider()))
             .with_safe_default_protocol_versions()?

@@ -70,6 +70,7 @@ impl Controller {
             Some(MetricsTls { section, scraper }) => ("https", section, scraper),
             None => ("http", Value::Null, plain()?),
         };
+
         // JSON is valid YAML.
         let raft_dir = settings.raft_dir.unwrap_or_else(|| rig.bed.directory().join(format!("{user}.raft")));
         let part = |divisor: u16| settings.lease_ms.map(|lease| format!("{}ms", lease / divisor));
@@ -81,17 +82,22 @@ impl Controller {
             "kubernetes": {"watchNamespace": namespaces, "serviceNamespace": "default", "service": "kubernetes"},
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},
         });
+
         // Released controllers do not know this section.
         if let Some(path) = settings.bindings {
             config["bindings"] = json!({"path": path});
         }
+
         for (name, section) in settings.sections {
             config[name] = section;
         }
+
         let path = rig.bed.directory().join(format!("{user}.yml"));
         std::fs::write(&path, config.to_string())?;
+
         let mut command = Command::new(settings.program.as_ref().unwrap_or(&rig.controller));
         command.arg("--config").arg(&path).env("KUBECONFIG", kubeconfig);
+
         let started = Instant::now();
         let process = Process::start(command)?;
         let local =

@@ -26,6 +26,7 @@ impl Cpu {
                 *times.entry(command).or_default() += used;
             }
         }
+
         let stat = std::fs::read_to_string("/proc/stat")?;
         // user nice system idle iowait irq softirq steal
         let machine: Vec<f64> =
@@ -51,6 +52,7 @@ impl Cpu {
                 let _ = write!(text, "{}{name} {cores:.2}", if text.is_empty() { "" } else { ", " });
             }
         }
+
         text
     }
 }

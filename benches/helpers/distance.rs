@@ -22,6 +22,7 @@ pub(crate) async fn relay(server: SocketAddr, round_trip: Duration) -> Result<So
             tokio::spawn(serve(client, server, round_trip));
         }
     });
+
     Ok(address)
 }
 
@@ -31,6 +32,7 @@ async fn serve(client: TcpStream, server: SocketAddr, round_trip: Duration) -> R
     let server = TcpStream::connect(server).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
+
     let ((from_client, to_client), (from_server, to_server)) = (client.into_split(), server.into_split());
     let (up, down) = (
         copy(from_client, to_server, established, round_trip / 2),
@@ -50,6 +52,7 @@ async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, established: Inst
             sender.send((Instant::now().max(established) + delay, chunk)).await?;
         }
     };
+
     let write = async move {
         while let Some((due, chunk)) = receiver.recv().await {
             sleep_until(due).await;

@@ -32,8 +32,10 @@ pub(crate) async fn create_running_pods(rig: &Rig, namespace: &str, count: u32) 
         let answer = http.post(&url).json(&json!({"success": writes})).send().await?;
         ensure!(answer.status().is_success(), "etcd: {}", answer.text().await?);
     }
+
     let pods: Api<Pod> = Api::namespaced(rig.client.clone(), namespace);
     let running = ListParams::default().fields("status.phase=Running");
+
     // The API server's cache lags behind etcd.
     poll_until("all pods in the API server", CACHE_LIMIT, || async {
         Ok((pods.list_metadata(&running).await?.items.len() == count as usize).then_some(()))
@@ -55,6 +57,7 @@ fn pod(namespace: &str, name: &str, number: u32) -> Value {
         "name": "app", "image": "simulated", "imagePullPolicy": "Always", "resources": {},
         "terminationMessagePath": "/dev/termination-log", "terminationMessagePolicy": "File",
     });
+
     let now = k8s_openapi::jiff::Timestamp::now();
     json!({
         "kind": "Pod", "apiVersion": "v1",

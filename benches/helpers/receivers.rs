@@ -49,6 +49,7 @@ impl Receivers {
         if pods.iter().all(|pod| pod.namespace != PROVEN) {
             return Self::new();
         }
+
         let (cas, audience) = rig.controller_identity()?;
         let tokens = fake_pods::for_all(pods, |_, pod| fake_pods::token(&rig.client, pod, &audience)).await?;
         let tokens = (first..).map(simulated_ip).zip(tokens.into_iter().map(Arc::from)).collect();
@@ -62,6 +63,7 @@ impl Receivers {
         for number in 0..pods.len() {
             receivers.listen(address(number)).await?;
         }
+
         let started = fake_pods::for_all(pods, |n, pod| async move {
             fake_pods::set_init_running(&rig.client, pod, address(n), &container_id(pod), 0).await
         });
@@ -86,6 +88,7 @@ impl Receivers {
                 }
             }
         });
+
         Ok(())
     }
 
@@ -101,6 +104,7 @@ impl Receivers {
         if timeout(limit, all).await.is_err() {
             bail!("{} of {count} pushes arrived within {limit:?}", seen.len());
         }
+
         Ok(seen)
     }
 }

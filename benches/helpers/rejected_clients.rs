@@ -81,6 +81,7 @@ impl RejectedClients {
         let secret = SecretString::from("hvs.a-token-of-another-installation");
         let peer = ClusterIdentity::derive(&scope, &secret, None)?.client(Channel::Raft);
         let scraper = Certificates::new("another CA")?.scraper_config()?;
+
         Ok(Self {
             clients: [
                 Client::new(scraper, ServerName::try_from("kubernetes-vault")?),
@@ -107,10 +108,12 @@ impl RejectedClients {
                 }
             }
         }
+
         let lasted = since.elapsed().as_secs_f64();
         while let Some(Ok(ended)) = under_way.join_next().await {
             handshakes.count(ended);
         }
+
         handshakes.rate = f64::from(handshakes.refused.iter().sum::<u32>()) / lasted;
         handshakes
     }
@@ -137,6 +140,7 @@ impl Client {
         let exchange = async {
             let stream = dial(from, to).await?;
             let shaken = self.connector.connect(self.name, stream).await;
+
             // With TLS 1.3 the client learns of the rejection at its first read.
             let mut stream = shaken.with_context(|| format!("{to} hung up before the handshake was over"))?;
             let mut answer = Vec::new();

@@ -38,9 +38,11 @@ impl Replicas {
                 ..settings.clone()
             };
             controllers.push(Controller::start_with(rig, format!("{user}-{n}"), namespaces, settings).await?);
+
             let listens = || async { Ok(TcpStream::connect((ip, RAFT_PORT)).await.ok().map(drop)) };
             poll_until("a replica that listens", LIMIT, listens).await?;
         }
+
         Ok(Self { controllers })
     }
 
@@ -49,12 +51,14 @@ impl Replicas {
         for controller in &mut self.controllers {
             controller.wait_until_ready().await?;
         }
+
         let controllers = &self.controllers;
         let settled = poll_until("three voters and one leader", LIMIT, || async move {
             let seen = join_all(controllers.iter().map(|controller| async {
                 let voters = controller.metric("kubernetesvault_raft_voters", "").await.unwrap_or(0.0);
                 (voters, controller.metric("kubernetesvault_raft_leader", "").await.unwrap_or(0.0))
             }));
+
             let seen = seen.await;
             let all_vote = seen.iter().all(|(voters, _)| *voters == f64::from(COUNT));
             let leaders: Vec<usize> =

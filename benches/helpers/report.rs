@@ -170,6 +170,7 @@ impl Report {
     pub(crate) fn finish(mut self) -> Result<()> {
         self.rows.sort_by_key(|row| NAMES.iter().position(|name| *name == row.name));
         self.print();
+
         let rows: Vec<_> = self
             .rows
             .iter()
@@ -178,12 +179,14 @@ impl Report {
                     Target::AtMost(limit) | Target::AtLeast(limit) => Some(round(limit)),
                     Target::None => None,
                 };
+
                 json!({
                     "name": row.name, "value": round(row.value), "unit": row.unit,
                     "target": target, "met": row.met(),
                 })
             })
             .collect();
+
         let path = target_directory().join("bench.json");
         let text = serde_json::to_string_pretty(&rows)?;
         std::fs::write(&path, text + "\n").with_context(|| format!("cannot write {}", path.display()))?;
@@ -196,6 +199,7 @@ impl Report {
         let lines: Vec<_> = std::iter::once(head).chain(self.rows.iter().map(Row::cells)).collect();
         let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or_default();
         println!();
+
         for line in &lines {
             // Numbers are aligned to the right, text to the left.
             let cells: Vec<_> = (0..line.len())
@@ -206,10 +210,12 @@ impl Report {
                 .collect();
             println!("{}", cells.join("  ").trim_end());
         }
+
         println!();
         for note in &self.notes {
             println!("- {note}");
         }
+
         let cores = std::thread::available_parallelism().map_or(0, usize::from);
         println!(
             "- {cores} cores, shared with API server, etcd and Vault; load average {} before, {} after; took {:.0} s",

@@ -30,17 +30,20 @@ impl Rig {
         for variable in ["KV_CONTROLLER_BIN", "KV_INIT_BIN"] {
             ensure!(std::env::var_os(variable).is_some(), "{variable} is not set: run `make bench`");
         }
+
         let (controller, init) = (programs::controller()?, programs::init()?);
         let audited = ControlPlaneOptions { audit: true, ..ControlPlaneOptions::default() };
         let vault = VaultOptions { tls: vault_tls, lasting: false };
         let bed = Box::pin(Testbed::builder().nodes(0).control_plane(audited).vault(vault).start()).await?;
         let client = bed.client();
         testbed::fake_node::register(&client).await?;
+
         let vault = bed.vault()?;
         for section in SECTIONS.into_iter().chain(crate::life::NAMESPACES) {
             vault.set_up_app(section).await?;
             fake_pods::create_namespace(&client, section).await?;
         }
+
         let token = vault.create_controller_token(ControllerPolicy::Full, &TokenRole::default()).await?;
         Ok(Self { client, token, controller, init, bed })
     }
@@ -61,15 +64,19 @@ impl Rig {
         self.bed
             .kubectl(&["create", "clusterrolebinding", section, "--clusterrole=system:auth-delegator", &account])
             .await?;
+
         let token = self.bed.kubectl(&["-n", section, "create", "token", "default"]).await?;
         vault.enable_auth("kubernetes", "kubernetes").await?;
+
         let config =
             json!({"kubernetes_host": api.url(), "kubernetes_ca_cert": api.ca(), "token_reviewer_jwt": token.trim()});
         vault.write("auth/kubernetes/config", &config).await?;
+
         let role = json!({
             "bound_service_account_names": "default", "bound_service_account_namespaces": section, "token_policies": section,
         });
         vault.write(&format!("auth/kubernetes/role/{section}"), &role).await?;
+
         let path = self.bed.directory().join("account-token");
         std::fs::write(&path, token.trim())?;
         Ok(path)

@@ -62,6 +62,7 @@ impl Sizes {
             only: None,
             million: false,
         };
+
         for argument in std::env::args().skip(1) {
             match argument.as_str() {
                 // Cargo passes this to every benchmark.
@@ -107,6 +108,7 @@ impl Sizes {
                 ),
             }
         }
+
         Ok(sizes)
     }
 }

@@ -38,13 +38,16 @@ pub(crate) async fn command(
         Some(path) => json!({"type": "kubernetes", "config": {"role": role, "token_path": path}}),
         None => approle_method(rig, role, directory).await?,
     };
+
     let mut settings = json!({
         "vault": {"address": login.address, "ca_cert": login.ca.clone().unwrap_or_default()},
         "auto_auth": {"method": [method], "sinks": [{"sink": {"type": "file", "config": {"path": token}}}]},
     });
+
     if !templates.is_empty() {
         settings["template"] = templates.into();
     }
+
     std::fs::write(&config, settings.to_string())?;
     let mut command = Command::new(rig.bed.vault()?.program());
     command.args(["agent", "-config"]).arg(&config).env_clear().env("HOME", directory);

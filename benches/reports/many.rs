@@ -54,13 +54,16 @@ pub(super) async fn measure<T>(
             ensure!(start.elapsed() < LIMIT, "only {} workloads are restarted", restarted(rig).await?);
             sleep(POLL).await;
         }
+
         report.note(format!("restarts: {healthy} workloads in {} s", start.elapsed().as_secs()));
         while controller.metric(RESTARTS, "failed").await? < FIRST_ATTEMPTS * refused {
             ensure!(start.elapsed() < LIMIT, "the refused workloads are not tried again");
             sleep(POLL).await;
         }
+
         let before = controller.metric(RESTARTS, "failed").await?;
         sleep(WINDOW).await;
+
         let attempts = controller.metric(RESTARTS, "failed").await? - before;
         let per_minute = attempts * PATCHES_OF_ATTEMPT / refused / (WINDOW.as_secs_f64() / 60.0);
         report.row("refused_patches_per_minute", per_minute, "", Target::AtMost(1.0), "-");
@@ -90,10 +93,12 @@ async fn create(rig: &Rig, count: u16) -> Result<Vec<(IpAddr, String)>> {
     let refuses = format!("request.userInfo.username != '{USER}' || !object.metadata.name.startsWith('refused')");
     let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": refuses}]});
     add_policy(rig, "refuses", policy).await?;
+
     let deployments: Api<Deployment> = Api::namespaced(rig.client.clone(), NAMESPACE);
     for n in 0..count {
         deployments.create(&PostParams::default(), &serde_json::from_value(deployment(&name(n)))?).await?;
     }
+
     let api: Api<Pod> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let pods = poll_until("the pods of the Deployments", LIMIT, || async {
         let pods = api.list_metadata(&ListParams::default()).await?.items;
@@ -101,6 +106,7 @@ async fn create(rig: &Rig, count: u16) -> Result<Vec<(IpAddr, String)>> {
         Ok((pods.len() == usize::from(count)).then_some(pods))
     })
     .await?;
+
     let (_, audience) = rig.controller_identity()?;
     let sidecars = fake_pods::for_all(&pods, async |n, pod| {
         let ip = simulated_ip(FIRST_ADDRESS + u16::try_from(n)?);
@@ -109,10 +115,12 @@ async fn create(rig: &Rig, count: u16) -> Result<Vec<(IpAddr, String)>> {
         Ok((ip, fake_pods::token(&rig.client, pod, &audience).await?))
     })
     .await?;
+
     let release = Patch::Merge(json!({"spec": {"template": {"metadata": {"labels": {"release": "broken"}}}}}));
     for name in (0..count).map(name).filter(|name| name.starts_with("stuck")) {
         deployments.patch(&name, &PatchParams::default(), &release).await?;
     }
+
     Ok(sidecars)
 }
 

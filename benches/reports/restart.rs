@@ -32,6 +32,7 @@ pub(super) async fn measure(rig: &Rig, controller: &Controller, report: &mut Rep
     for n in 1..=DEPLOYMENTS {
         times.push(until_patch(rig, controller, &account_token, n).await?);
     }
+
     report.row("restart_p50_ms", quantile(&mut times, 0.5)?, "ms", Target::AtMost(1_000.0 + MERGE_MS), "-");
     Ok(())
 }

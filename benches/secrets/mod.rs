@@ -24,8 +24,10 @@ const TEXT_BYTES: [usize; 3] = [LINE_BYTES, 100 << 10, 1 << 20];
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("secrets as files, beside Vault Agent");
     set_up_vault(rig).await?;
+
     let mut controller = Controller::start(rig, "bench-secrets", SECTION).await?;
     controller.wait_until_ready().await?;
+
     let mut runs =
         Runs { rig, init: &rig.init, role_id: rig.role_id(SECTION).await?, login: Login::with_approle(rig)?, count: 0 };
     let (mut ours, mut agent, mut few, mut many) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -35,6 +37,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         few.push(runs.init_container(Wanted { kv: FEW, ..NOTHING }).await?);
         many.push(runs.init_container(Wanted { kv: MANY, ..NOTHING }).await?);
     }
+
     let median = |runs: &[Run], of: fn(&Run) -> f64| quantile(&mut runs.iter().map(of).collect::<Vec<_>>(), 0.5);
     let time = |runs| median(runs, |run| run.until_files_ms);
     let peak = |runs| median(runs, |run| run.peak_mib);
@@ -42,6 +45,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     let agent_peak = peak(&agent)?;
     report.row("secrets_files_p50_ms", time(&ours)?, "ms", Target::AtMost(agent_time / 5.0), "-");
     report.row("secrets_init_peak_mib", peak(&ours)?, "MiB", Target::AtMost(agent_peak / 40.0), "-");
+
     let few_time = time(&few)?;
     let many_time = time(&many)?;
     report.row("secrets_100_to_10_ratio", many_time / few_time, "", Target::AtMost(10.0), "-");
@@ -70,6 +74,7 @@ async fn measure_keystore(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Repor
         let without = runs.init_container(COMPARED).await?.until_files_ms;
         added.push(runs.init_container(with_keystore).await?.until_files_ms - without);
     }
+
     report.row("keystore_added_p50_ms", quantile(&mut added, 0.5)?, "ms", Target::AtMost(20.0), "-");
     let memory = runs.keep_at_rest(with_keystore).await? - runs.keep_at_rest(COMPARED).await?;
     report.row("keystore_keep_added_mib", memory, "MiB", Target::AtMost(0.5), "-");
@@ -86,9 +91,11 @@ async fn measure_texts(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) 
             peak = peak.max(run.peak_mib);
         }
     }
+
     let [line, small, large] = times.map(|mut times| quantile(&mut times, 0.5));
     let line = line?;
     let small = small?;
+
     let large = large?;
     let linear = TEXT_BYTES[2] as f64 / TEXT_BYTES[1] as f64;
     report.row("secrets_text_1_mib_to_100_kib_ratio", large / small, "", Target::AtMost(linear), "-");
@@ -106,9 +113,11 @@ async fn audited(rig: &Rig, run: impl Future<Output = Result<Run>>) -> Result<(u
     vault.write("sys/audit/secrets", &json!({"type": "file", "options": {"file_path": log}})).await?;
     run.await?;
     vault.delete("sys/audit/secrets").await?;
+
     let entries =
         std::fs::read_to_string(&log)?.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
     std::fs::remove_file(&log)?;
+
     let requests =
         entries.iter().filter(|entry| entry["type"] == "request" && entry["auth"]["metadata"]["role_name"] == SECTION);
     let (for_token, for_secrets): (Vec<_>, Vec<_>) =

@@ -68,6 +68,7 @@ fn add_text(command: &mut Command, directory: &Path, bytes: usize) -> Result<()>
     for name in ["configmap/web", "copy/config", "env"] {
         std::fs::create_dir_all(directory.join(name))?;
     }
+
     let line = |n| format!("{:>1$}\n", format!("key: ${{vault:secret/{SECTION}/0#password}} # {n}"), LINE_BYTES - 1);
     std::fs::write(directory.join("configmap/web/text"), (0..bytes / LINE_BYTES).map(line).collect::<String>())?;
     command.env("POD_OBJECTS", "configmap/web required volume config 420\nmount config");
@@ -81,10 +82,12 @@ pub(super) async fn set_up_vault(rig: &Rig) -> Result<()> {
     for n in 0..MOST {
         vault.write_secret(&format!("{SECTION}/{n}"), &json!({"password": format!("{n:032}")})).await?;
     }
+
     // Vault's search for an RSA key takes a random time, which would hide that of the clients.
     vault.write("sys/mounts/pki", &json!({"type": "pki"})).await?;
     vault.write("pki/root/generate/internal", &json!({"common_name": "root", "key_type": "ec", "ttl": "48h"})).await?;
     vault.write("pki/roles/secrets", &json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h"})).await?;
+
     let rule = |path: &str, capability: &str| format!("path \"{path}\" {{ capabilities = [\"{capability}\"] }}\n");
     vault.write_policy(SECTION, &(rule(&format!("secret/data/{SECTION}/*"), "read") + &rule(ISSUE, "update"))).await
 }
@@ -98,6 +101,7 @@ impl Wanted {
             let path = format!("secret/{SECTION}/{n}");
             (format!("password-{n}"), format!("{path}#password"), template(&format!("{path:?}"), ".Data.data.password"))
         });
+
         let certificate = (
             "tls.json".to_owned(),
             format!("{ISSUE}?{COMMON_NAME} format=json"),
@@ -141,15 +145,19 @@ impl Runs<'_> {
     pub(super) async fn init_container(&mut self, wanted: Wanted) -> Result<Run> {
         let (directory, client) = (self.next_directory(), &self.rig.client);
         std::fs::create_dir_all(directory.join(SECTION))?;
+
         let pod = FakePod::asking_for(SECTION, &format!("pod-{}", self.count), SECTION);
         let (ip, id) = (simulated_ip(ADDRESSES + self.count), format!("containerd://{}", pod.name));
         fake_pods::create_pending(client, &pod).await?;
+
         let mut command = self.our_command(wanted, &directory);
         if wanted.text_bytes > 0 {
             add_text(&mut command, &directory, wanted.text_bytes)?;
         }
+
         let started = Started::new(&mut command, wanted, directory)?;
         fake_pods::set_init_running(client, &pod, ip, &id, 0).await?;
+
         let run = started.finish().await.context("the init container")?;
         fake_pods::set_running(client, &pod, ip, &id).await?;
         Ok(run)
@@ -159,6 +167,7 @@ impl Runs<'_> {
         let Some(token) = self.login.account_token.clone() else { return self.init_container(COMPARED).await };
         let directory = self.next_directory();
         std::fs::create_dir_all(directory.join(SECTION))?;
+
         let mut command = self.our_command(COMPARED, &directory);
         command.env_remove("VAULT_ROLE_ID").env("VAULT_AUTH_ROLE", SECTION).env("VAULT_AUTH_TOKEN_PATH", token);
         command.env("VAULT_ADDR", &self.login.address).envs(self.login.ca.iter().map(|ca| ("VAULT_CACERT", ca)));
@@ -183,13 +192,16 @@ impl Runs<'_> {
     pub(super) async fn sidecars_at_rest(&mut self) -> Result<(f64, f64)> {
         let (ours, theirs) = (self.init_container(COMPARED).await?.directory, self.next_directory());
         self.rig.bed.vault()?.write_secret(&format!("{SECTION}/0"), &json!({"password": "changed"})).await?;
+
         let keep = self.our_command(COMPARED, &ours).arg("keep").spawn()?;
         let agent = self.agent_command(&theirs).await?.spawn()?;
+
         for directory in [ours, theirs] {
             let path = &COMPARED.paths(&directory)[0];
             let is_current = || async { Ok(std::fs::read(path).ok().filter(|value| value == b"changed")) };
             poll_until(&format!("new value in {}", path.display()), LIMIT, is_current).await?;
         }
+
         tokio::time::sleep(REST).await;
         let peak = |sidecar: Child| anyhow::Ok(peak_kib(sidecar.id().context("a sidecar has exited")?)? / 1_024.0);
         Ok((peak(keep)?, peak(agent)?))
@@ -213,18 +225,23 @@ impl Started {
                 // A process that exits has no memory.
                 let has_exited = peak_kib(pid).map(|kib| peak = kib).is_err();
                 while missing.pop_if(|path| path.is_file()).is_some() {}
+
                 if missing.is_empty() {
                     until_files.get_or_insert(before.elapsed());
                 }
+
                 if has_exited {
                     let until_files_ms =
                         until_files.context("it has exited without its files")?.as_secs_f64() * 1_000.0;
                     return Ok(Run { until_files_ms, peak_mib: peak / 1_024.0, directory });
                 }
+
                 std::thread::park_timeout(POLL);
             }
+
             bail!("it does not exit")
         });
+
         Ok(Self { child, watcher })
     }
 

@@ -51,6 +51,7 @@ fn finds_by_name(root: &str) -> Checked {
             return Err(format!("{address} was asked for {host:?}, and not for {wanted:?}"));
         }
     }
+
     Ok(())
 }
 
@@ -79,8 +80,10 @@ fn serve(listener: &TcpListener, tell: &Sender<String>) {
     for stream in listener.incoming().flatten() {
         let mut lines = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
         let host = lines.find_map(|line| line.to_lowercase().strip_prefix("host: ").map(str::to_owned));
+
         // The client's reaction does not matter here.
         let _ = (&stream).write_all(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+
         if tell.send(host.unwrap_or_default()).is_err() {
             return;
         }
@@ -102,6 +105,7 @@ fn answer_dns_queries() {
 /// The answer to a query with one question (RFC 1035): an address for `BY_DNS`, NXDOMAIN for all other names.
 fn answer(query: &[u8]) -> Option<Vec<u8>> {
     const HEADER: usize = 12;
+
     let mut labels = Vec::new();
     let mut at = HEADER;
     while *query.get(at)? != 0 {
@@ -109,16 +113,19 @@ fn answer(query: &[u8]) -> Option<Vec<u8>> {
         labels.push(std::str::from_utf8(query.get(at + 1..end)?).ok()?);
         at = end;
     }
+
     let question = query.get(HEADER..at + 5)?;
     let is_known = labels.join(".").eq_ignore_ascii_case(BY_DNS.0);
     let wants_ipv4 = question[question.len() - 4..] == [0, 1, 0, 1];
     let mut out = query[..2].to_vec();
     out.extend([0x81, if is_known { 0x80 } else { 0x83 }, 0, 1, 0, u8::from(is_known && wants_ipv4), 0, 0, 0, 0]);
     out.extend(question);
+
     if is_known && wants_ipv4 {
         // The name of the question; an IPv4 address of the Internet; for a minute; four bytes.
         out.extend([0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4]);
         out.extend(BY_DNS.1.octets());
     }
+
     Some(out)
 }

@@ -39,10 +39,13 @@ async fn full(world: &World) -> Result<()> {
     let namespace = world.namespace().await?;
     let mut controller = start(world, &full_example(world, &namespace), &namespace, &["-config=given.yml"])?;
     controller.wait_for_log("logged in to Vault").await?;
+
     let (_, received) = deliver(world, &namespace, BOTH).await?;
     ensure!(received.body.contains(r#""ttl":120,"#), "{}", received.body);
+
     // With a certificate configured, metrics are never served over plain http.
     controller.wait_for_log("no certificate from Vault").await?;
+
     let ended = controller.terminate().await?;
     ended.expect(0, &[])?;
     ensure!(!ended.err.contains("is an unknown key"), "{}", ended.err);
@@ -63,8 +66,10 @@ async fn lenient(world: &World) -> Result<()> {
     );
     let mut controller = start(world, &yaml, &namespace, &["--config", "given.yml", "--log-level", "debug"])?;
     controller.wait_for_log("logged in to Vault").await?;
+
     let (_, received) = deliver(world, &namespace, BOTH).await?;
     ensure!(received.body.contains(r#""ttl":90,"#), "{}", received.body);
+
     // Without a configured certificate, metrics are served over http on port 80.
     poll_until("the push among the metrics", LIMIT, || async {
         let page = world.http.get("http://127.0.0.1/metrics").send().await?.error_for_status()?.text().await?;
@@ -72,6 +77,7 @@ async fn lenient(world: &World) -> Result<()> {
         Ok(page.contains("kubernetesvault_server_secret_pushes_total{").then_some(()))
     })
     .await?;
+
     let ended = controller.terminate().await?;
     // An unknown key only causes a warning.
     ended.expect(0, &["Vault.legacy (line 9) is an unknown key"])
@@ -94,6 +100,7 @@ async fn mistakes(_: &World) -> Result<()> {
             "kubernetes.service (line 10)",
         ],
     )?;
+
     ensure!(!ended.printed().contains("hvs.CANARY"), "a secret got out:\n{}", ended.printed());
     Ok(())
 }
@@ -105,11 +112,14 @@ async fn old_permissions(world: &World) -> Result<()> {
     let settings = Settings { kubeconfig: old_account(world, &namespace).await?, ..Settings::good(world, &namespace) };
     let controller = Controller::logged_in(world, &settings).await?;
     controller.metrics_with("kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
+
     for _ in 0..3 {
         deliver(world, &namespace, BOTH).await?;
     }
+
     let ended = controller.terminate().await?;
     ended.expect(0, &["Events cannot be written"])?;
+
     // Only warnings about permissions contain "grant".
     let warnings = ended.err.lines().filter(|line| line.contains(" WARN ") && line.contains("grant ")).count();
     ensure!(warnings == 1, "{warnings} warnings about permissions:\n{}", ended.err);
@@ -123,10 +133,13 @@ async fn old_account(world: &World, namespace: &str) -> Result<PathBuf> {
     bed.kubectl(&["create", "serviceaccount", "old", "-n", namespace]).await?;
     bed.kubectl(&["create", "clusterrole", namespace, "--verb=list,watch", "--resource=pods"]).await?;
     bed.kubectl(&["create", "clusterrolebinding", namespace, &format!("--clusterrole={namespace}"), &account]).await?;
+
     let role = ["create", "role", namespace, "-n", "default", "--verb=get", "--resource=endpoints"];
     bed.kubectl(&role).await?;
+
     let role = format!("--role={namespace}");
     bed.kubectl(&["create", "rolebinding", namespace, "-n", "default", &role, &account]).await?;
+
     let token = bed.kubectl(&["create", "token", "old", "-n", namespace]).await?;
     let path = tempfile::tempdir()?.keep().join("kubeconfig");
     support::kubeconfig::write(&path, bed, &bed.control_plane().url(), &token).map(|()| path)
@@ -139,6 +152,7 @@ fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Resu
     // Each controller needs its own storage.
     let yaml = yaml.replace("/var/lib/kubernetes-vault/", &format!("{}/", directory.join("raft").display()));
     std::fs::write(directory.join("given.yml"), yaml)?;
+
     let kubeconfig = world.bed.kubeconfig().display().to_string();
     let environment =
         [("KUBECONFIG", &*kubeconfig), ("VAULT_TOKEN", &world.token), ("KUBERNETES_NAMESPACE", namespace)];

@@ -35,11 +35,14 @@ async fn check(world: &World) -> Result<()> {
     let namespace = world.namespace().await?;
     let controller = Controller::logged_in(world, &Settings::good(world, &namespace)).await?;
     controller.metrics_with("kubernetesvault_raft_leader_changes_seen_total 1").await?;
+
     let page = controller.metrics_with("kubernetesvault_kubernetes_discovered_nodes_total 1").await?;
     before_any_push(&page)?;
+
     for _ in 0..PUSHES {
         deliver(world, &namespace, BOTH).await?;
     }
+
     let pushes = format!("kubernetesvault_server_secret_pushes_total{{approle=\"{ROLE}\"}} {PUSHES}");
     let page = controller.metrics_with(&pushes).await?;
     for section in sections("metrics.txt") {
@@ -47,15 +50,20 @@ async fn check(world: &World) -> Result<()> {
         if section.title.starts_with(GOSSIP) {
             continue;
         }
+
         ensure!(page.lines().any(|line| line == format!("{name} {value}")), "no {name} {value}:\n{page}");
+
         let recorded = section.text.lines().find(|line| line.starts_with("# TYPE ")).context("no recorded type")?;
         ensure!(page.lines().any(|line| line == recorded), "no {recorded}:\n{page}");
     }
+
     for name in WITHOUT_EVENT {
         ensure!(!page.contains(&format!("{name}{{")), "{name} has had no event:\n{page}");
     }
+
     // Dashboards use this one. Metrics of the Go runtime are gone.
     ensure!(page.contains("\nprocess_resident_memory_bytes "), "no process metrics:\n{page}");
+
     failures(world, &namespace, &controller).await?;
     controller.terminate().await?.expect(0, &[])
 }
@@ -68,9 +76,11 @@ fn before_any_push(page: &str) -> Result<()> {
             ensure!(!page.contains(&format!("{}{{", section.title)), "{name} before its event:\n{page}");
             continue;
         }
+
         let value = if section.title.ends_with("renewal_requests_total") { "0" } else { recorded };
         ensure!(page.lines().any(|line| line == format!("{name} {value}")), "no {name} {value}:\n{page}");
     }
+
     Ok(())
 }
 
@@ -80,17 +90,21 @@ async fn failures(world: &World, namespace: &str, controller: &Controller) -> Re
     let unknown = SimulatedPod::create(world, namespace, "made-up-role").await?;
     let _listening = GoInit::listen(unknown.ip, BOTH).await?;
     unknown.runs(world, "containerd://1", 0).await?;
+
     let failed = format!("{}{{approle=\"unknown\"}} ", WITHOUT_EVENT[0]);
     let page = controller.metrics_with(&failed).await?;
     ensure!(!page.contains("made-up-role"), "a label that a pod author made:\n{page}");
+
     let refusing = SimulatedPod::create(world, namespace, ROLE).await?;
     let mut init = GoInit::answering(refusing.ip, BOTH, "400 Bad Request").await?;
     refusing.runs(world, "containerd://1", 0).await?;
     init.pushed().await?;
+
     let failed = format!("{}{{approle=\"{ROLE}\"}} ", WITHOUT_EVENT[1]);
     let page = controller.metrics_with(&failed).await?;
     for name in WITHOUT_EVENT {
         ensure!(page.contains(&format!("# TYPE {name} counter\n")), "{name} is no counter:\n{page}");
     }
+
     Ok(())
 }

@@ -32,8 +32,10 @@ async fn check(world: &World, section: Section) -> Result<()> {
     let good = Settings::good(world, &namespace);
     let ttl = recorded(section)?["ttl"].as_i64().context("no recorded ttl")?;
     let wrapping_ttl = format!("  wrappingTTL: {ttl}s\n");
+
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(file.path(), format!("# a comment\r\n{}", world.front.ca))?;
+
     let (vault, tls) = match section.title {
         "http Vault" => (&world.vault, String::new()),
         "caCert" => (&world.front.address, format!("  tls: {{caCert: {}}}\n", file.path().display())),
@@ -45,17 +47,21 @@ async fn check(world: &World, section: Section) -> Result<()> {
     let controller = Controller::logged_in(world, &settings).await?;
     let versions = if section.title == "caCert" { TLS12 } else { BOTH };
     let (simulated, received) = deliver(world, &namespace, versions).await?;
+
     controller.terminate().await?.expect(0, &[])?;
     same_request(&received, section, simulated.ip)?;
+
     let body = same_fields(&received, section)?;
     ensure!(body["ttl"] == ttl && body["vaultAddr"] == vault.as_str(), "{}", received.body);
     ensure!(body["podName"] == simulated.pod.name && body["podNamespace"] == namespace, "{}", received.body);
+
     let cas = match section.title {
         "http Vault" => Value::Null,
         "caCert" => wire::base64_encode(&std::fs::read(file.path())?).as_str().into(),
         _ => wire::base64_encode(ca_of_mount(world).await?.as_bytes()).as_str().into(),
     };
     ensure!(body["vaultCAs"] == cas, "vaultCAs: {} instead of {cas}", body["vaultCAs"]);
+
     if section.title == "caCert" {
         let settings = Settings { vault: world.vault.clone(), ..settings };
         let controller = Controller::logged_in(world, &settings).await?;
@@ -63,6 +69,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
         controller.terminate().await?.expect(0, &[])?;
         ensure!(received.body.contains(r#""vaultCAs":null"#), "{NULL_OVER_HTTP}: {}", received.body);
     }
+
     Ok(())
 }
 
@@ -82,20 +89,24 @@ fn same_request(received: &Received, section: Section, ip: IpAddr) -> Result<()>
     let (head, _) = section.text.split_once("\r\n\r\n").context("no end of the recorded head")?;
     ensure!(received.head.lines().next() == head.lines().next(), "{}", received.head);
     ensure!(received.server_name.is_none() && received.alpn.as_deref() == Some(b"http/1.1"), "{received:?}");
+
     for line in head.lines().skip(1) {
         let (name, value) = line.split_once(": ").context("a recorded header has no value")?;
         if IGNORED_HEADERS.contains(&name) {
             continue;
         }
+
         let wanted = match name {
             "Host" => format!("{ip}:50000"),
             "Content-Length" => received.body.len().to_string(),
             _ => value.to_owned(),
         };
+
         let actual = received.head.lines().filter_map(|line| line.split_once(": "));
         let found = actual.filter(|(actual, _)| actual.eq_ignore_ascii_case(name)).map(|(_, value)| value);
         ensure!(found.eq([wanted.as_str()]), "{name} is not {wanted}: {}", received.head);
     }
+
     Ok(())
 }
 
@@ -104,6 +115,7 @@ fn same_fields(received: &Received, section: Section) -> Result<Value> {
     let (_, recorded) = section.text.split_once("\r\n\r\n").context("no end of the recorded head")?;
     let wanted = format!("{}{NEWER_FIELDS}", shape(recorded.trim_end()).trim_end_matches('}'));
     ensure!(shape(&received.body) == wanted, "{} instead of {wanted}", shape(&received.body));
+
     let body: Value = serde_json::from_str(&received.body)?;
     let time = body["creationTime"].as_str().unwrap_or_default();
     let form = r"^20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$";
@@ -120,18 +132,23 @@ async fn once_per_instance(world: &World) -> Result<()> {
     let mut init = GoInit::listen(simulated.ip, BOTH).await?;
     simulated.runs(world, "containerd://first", 0).await?;
     let first = init.pushed().await?;
+
     // The status is late and changes for another reason; then another pod is served.
     simulated.runs(world, "containerd://first", 0).await?;
     deliver(world, &namespace, BOTH).await?;
     ensure!(init.posts() == 1, "{} pushes to one instance", init.posts());
+
     init.end().await;
     simulated.ended(world, "containerd://first", 1).await?;
+
     let mut init = GoInit::listen(simulated.ip, BOTH).await?;
     simulated.runs(world, "containerd://second", 1).await?;
+
     let second = init.pushed().await?;
     simulated.ended(world, "containerd://second", 0).await?;
     deliver(world, &namespace, BOTH).await?;
     ensure!(init.posts() == 1, "{} pushes to the second instance", init.posts());
+
     let token = |received: &Received| {
         serde_json::from_str::<Value>(&received.body).map(|body| body["token"].as_str().map(str::to_owned))
     };

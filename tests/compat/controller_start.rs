@@ -127,6 +127,7 @@ async fn check(section: Section) -> Result<()> {
             }
         }
     }
+
     ensure!(!recorded_success, "recorded as a success");
     Ok(())
 }

@@ -44,8 +44,10 @@ async fn check(world: &World, section: Section) -> Result<()> {
             // Without permission to read its role, the error would be about that.
             let rules = "path \"auth/token/roles/*\" { capabilities = [\"read\"] }";
             world.bed.vault()?.write_policy("kubernetes-vault-roles", rules).await?;
+
             let role = json!({"allowed_policies": ["kubernetes-vault-roles"], "explicit_max_ttl": "1h"});
             world.bed.vault()?.write("auth/token/roles/not-periodic", &role).await?;
+
             let policies = json!({"policies": ["kubernetes-vault-roles"]});
             let token = token(world, "auth/token/create/not-periodic", &policies).await?;
             refused(world, &with_token(token), &["explicit_max_ttl", "period"]).await?;
@@ -62,6 +64,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
             let process = &mut controller.local.process;
             process.wait_for_log("the Endpoints default/nosuch cannot be read").await.context(NO_ENDPOINTS)?;
             process.wait_for_log("logged in to Vault").await?;
+
             let ended = controller.terminate().await?;
             ended.expect(0, &["endpoints \"nosuch\" not found"]).context(NO_ENDPOINTS)?;
             ensure!(!ended.err.contains("Status {"), "a data structure instead of words:\n{}", ended.err);
@@ -89,6 +92,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
         }
         _ => bail!("no case for this section"),
     }
+
     ensure!(recorded == 1, "recorded as a success");
     Ok(())
 }
@@ -116,6 +120,7 @@ async fn silent(world: &World, settings: &Settings) -> Result<()> {
     let mut controller = Controller::start(world, settings, &["--log-level", "error"])?;
     controller.local.wait_until_ready(LIMIT).await?;
     controller.metrics_with("kubernetesvault_vault_usable 1").await?;
+
     let ended = controller.terminate().await?;
     ended.expect(0, &[])?;
     ensure!(ended.printed().is_empty(), "it is not silent:\n{}", ended.printed());

@@ -47,35 +47,43 @@ async fn check(world: &World, section: Section) -> Result<()> {
         first.wait_for_log("Listening").await?;
         return pod.start(&settings, &[])?.wait().await?.expect(5, &["Cannot listen on port 50000"]);
     }
+
     if section.title == ANY_LETTER_CASE {
         return pod.listening(&settings).await.map(drop);
     }
+
     ensure!(section.title == "version" || !settings.is_empty(), "the title says nothing that this suite can set");
+
     let arguments: &[&str] = match section.title {
         "version" => &["version"],
         "unknown argument: ignored" => &["serve", "--verbose"],
         _ => &[],
     };
+
     let started = Instant::now();
     let ended = pod.start(&settings, arguments)?.wait().await?;
     if section.title == "version" {
         ended.expect(0, &[])?;
         return same_version_line(&ended.out, section);
     }
+
     let message = section.message().context("the recorded start says nothing")?;
     // Success and failure match the Go version. The init container has more exit codes: 2 for the environment, 3 for
     // the timeout.
     let timed_out = message.contains("timed out");
     let first = message.trim_end_matches(" Exiting.").trim_end_matches('.');
     ended.expect(if timed_out { 3 } else { 2 }, &[&first.replace('"', "\\\"")])?;
+
     let fatal = ended.err.lines().filter(|line| line.contains("level=fatal")).count();
     ensure!(fatal == 1, "more than the first message:\n{}", ended.err);
     ensure!(pod.files()?.is_empty(), "a file");
+
     if timed_out {
         let text = settings.iter().find(|(name, _)| *name == "TIMEOUT").context("no TIMEOUT")?.1;
         let wanted = Duration::try_from(duration::parse(text).map_err(|_| anyhow::anyhow!("{text}"))?);
         // A negative timeout has passed at once.
         ensure!(started.elapsed() >= wanted.unwrap_or_default(), "it ended before its TIMEOUT");
     }
+
     Ok(())
 }

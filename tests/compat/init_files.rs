@@ -31,20 +31,25 @@ async fn check(world: &World, section: Section, environment: &[(&str, &str)]) ->
     let wrapped = world.wrap().await?;
     let reply = push(pod.address(), BOTH, &wrapped.body(&world.vault, "null")).await?;
     ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+
     pod.expect_done(&init.wait().await?, &[section.file])?;
     let text = pod.file(section.file)?;
     ensure!(shape(&text) == shape(section.text), "{} instead of {}", shape(&text), shape(section.text));
+
     let (actual, recorded): (Value, Value) = (serde_json::from_str(&text)?, serde_json::from_str(section.text)?);
     ensure!(actual["vaultAddr"] == world.vault.as_str());
+
     // The recorded role has the same token period.
     for key in ["leaseDuration", "renewable", "ttl"] {
         ensure!(actual[key] == recorded[key], "{key} is {} instead of {}", actual[key], recorded[key]);
     }
+
     if section.file == "vault-wrapped-secret-id" {
         ensure!(actual["wrappedSecretId"] == wrapped.token.as_str());
     }
     if section.file != "vault-token" {
         ensure!(actual["roleId"] == world.role_id.as_str());
     }
+
     Ok(())
 }

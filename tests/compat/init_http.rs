@@ -31,6 +31,7 @@ async fn check(world: &World, section: Section) -> Result<()> {
         Some((.., status, rule)) => ensure!(reply.status() == *status, "{rule}: {reply:?}"),
         None => same(&reply, section)?,
     }
+
     let good = world.wrap().await?.body(&world.vault, "null");
     let reply = push(pod.address(), BOTH, &good).await?;
     ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.output.printed());
@@ -42,9 +43,11 @@ fn same(reply: &Reply, section: Section) -> Result<()> {
     let (head, body) = section.text.split_once("\r\n\r\n").context("a recorded answer has no end of its head")?;
     let mut lines = head.lines();
     ensure!(Some(reply.status_line.as_str()) == lines.next(), "{reply:?}");
+
     for line in lines.filter(|line| !line.starts_with("Date: ")) {
         ensure!(reply.has(line), "no {line:?}: {reply:?}");
     }
+
     ensure!(reply.headers.iter().any(|line| line.to_ascii_lowercase().starts_with("date: ")), "no date: {reply:?}");
     // The recording has a line break after each body.
     ensure!(reply.body == body.trim_end_matches('\n'), "{reply:?}");
@@ -61,6 +64,7 @@ impl Curl {
     fn read(line: &str) -> Result<Self> {
         let mut words = line.split(' ');
         ensure!(words.next() == Some("curl"), "{line:?} is no call of curl");
+
         let (mut method, mut data, mut url) = (None, None, None);
         while let Some(word) = words.next() {
             match word {
@@ -71,6 +75,7 @@ impl Curl {
                 _ => bail!("{word:?} is an option that this suite does not know"),
             }
         }
+
         let path = url.and_then(|url| url.split_once(":50000")).context("no URL")?.1;
         let method = method.context("no method")?.to_owned();
         Ok(Self { method, path: path.to_owned(), data: data.map(str::to_owned) })
@@ -87,6 +92,7 @@ impl Curl {
         } else {
             request.push_str("\r\n");
         }
+
         request
     }
 }

@@ -55,6 +55,7 @@ pub(crate) fn cases() -> Vec<Case> {
         let older = format!("{}: {}, TLS 1.2", section.file, section.title);
         cases.push(Case::new(older, vec![section], move |world| check(world, section, *expected, TLS12)));
     }
+
     cases.push(Case::new("init: a push for an https Vault writes ca.crt unchanged", Vec::new(), over_https));
     cases
 }
@@ -66,32 +67,39 @@ async fn check(world: &World, section: Section, expected: Expected, versions: Ve
         Done(_) => ensure!(exit == Some(0), "recorded as a failure"),
         _ => ensure!(exit == Some(1), "recorded as a success"),
     }
+
     let pod = Pod::new(world).await?;
     if let NeverListens(code, words, _rule) = expected {
         std::fs::remove_dir(pod.directory.path())?;
         return pod.start(&[], &[])?.wait().await?.expect(code, &[words]);
     }
+
     let environment: &[_] = if section.title == "wrong-role-id" {
         &[("VAULT_ROLE_ID", "00000000-0000-0000-0000-000000000000")]
     } else {
         &[]
     };
+
     let init = pod.listening(environment).await?;
     let body = prepare(world, section, &pod).await?;
     if section.title == "bad-then-good" {
         let first = push(pod.address(), versions, "notjson").await?;
         ensure!(first.status() == 400 && first.body == "Could not decode wrapped secret.", "{first:?}");
     }
+
     let reply = push(pod.address(), versions, &body).await?;
     check_result(world, expected, &pod, init, &reply).await?;
+
     if section.title == "symlink" {
         // A symbolic link is replaced. The Go version wrote through it.
         ensure!(std::fs::read_to_string(pod.directory.path().with_extension("victim"))? == "untouched");
         std::fs::remove_file(pod.directory.path().with_extension("victim"))?;
     }
+
     if pod.path("ca.crt").exists() {
         ensure!(pod.file("ca.crt")? == bundle(world), "ca.crt is not the decoded vaultCAs");
     }
+
     Ok(())
 }
 
@@ -105,6 +113,7 @@ async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Proces
         RefusesRoleId => {
             ensure!(reply.body.contains("VAULT_ROLE_ID"), "{reply:?}");
             ensure!(pod.files()?.is_empty(), "a partial file");
+
             if reply.status() == 422 && reply.body.contains("invalid role or secret ID") {
                 let second = world.wrap().await?.body(&world.vault, "null");
                 let reply = push(pod.address(), BOTH, &second).await?;
@@ -112,20 +121,24 @@ async fn check_result(world: &World, expected: Expected, pod: &Pod, init: Proces
             } else {
                 ensure!(reply.status() == 412, "{reply:?}");
             }
+
             init.wait().await?.expect(6, &["VAULT_ROLE_ID"])
         }
         NeverListens(..) => Ok(()),
         Waits(status, words) => {
             ensure!(reply.status() == status && reply.body.starts_with(words), "{ANSWERS}: {reply:?}");
             ensure!(pod.files()?.is_empty(), "a partial file");
+
             let good = world.wrap().await?.body(&world.vault, "null");
             let reply = push(pod.address(), BOTH, &good).await?;
             ensure!(reply.status() == 200, "it waits no more: {reply:?}\n{}", init.output.printed());
+
             let ended = init.wait().await?;
             if words.starts_with("used") {
                 // A used wrapping token is a security event.
                 ended.expect(0, &["ANOTHER CLIENT MAY HAVE UNWRAPPED"])?;
             }
+
             pod.expect_done(&ended, &["vault-token"])
         }
     }
@@ -183,6 +196,7 @@ async fn over_https(world: &World) -> Result<()> {
     let cas = format!("\"{}\"", wire::base64_encode(bundle(world).as_bytes()));
     let reply = push(pod.address(), TLS12, &world.wrap().await?.body(&world.front.address, &cas)).await?;
     ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+
     pod.expect_done(&init.wait().await?, &["ca.crt", "vault-token"])?;
     ensure!(pod.file("ca.crt")? == bundle(world), "ca.crt is not the decoded vaultCAs");
     Ok(())

@@ -28,11 +28,13 @@ const CASES_AT_ONCE: usize = 8;
 
 fn main() -> ExitCode {
     testbed::enter();
+
     // This tmpfs is removed with the namespaces, even after a crash.
     if tempfile::env::override_temp_dir(Path::new(testbed::ROOT)).is_err() {
         eprintln!("the directory for temporary files is chosen already");
         return ExitCode::FAILURE;
     }
+
     let mut runner = Runner::from_args();
     let all = [
         init_http::cases(),
@@ -46,12 +48,14 @@ fn main() -> ExitCode {
         controller_metrics::cases(),
         users::cases(),
     ];
+
     let pool = Pool::new(1, CASES_AT_ONCE, World::start);
     let mut covered = BTreeSet::new();
     for case in all.into_iter().flatten() {
         covered.extend(case.covers.iter().map(|section| (section.file, section.title)));
         runner.add(&case.name, pool, Access::Shared, case.run);
     }
+
     runner.add_without_servers("no recording is left out", move || check_coverage(&covered));
     runner.run()
 }

@@ -24,6 +24,7 @@ pub(crate) fn cases() -> Vec<Case> {
 async fn serves(world: &World, namespace: &str, yaml: &str, variables: &[(&str, &str)]) -> Result<Value> {
     let directory = tempfile::tempdir()?;
     std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
+
     let [high, low] = world.next_number().to_be_bytes();
     let (raft, kubeconfig) = (directory.path().join("raft"), world.bed.kubeconfig());
     let more = [
@@ -34,10 +35,12 @@ async fn serves(world: &World, namespace: &str, yaml: &str, variables: &[(&str, 
         ("TOKEN", world.token.clone()),
         ("NAMESPACE", namespace.to_owned()),
     ];
+
     let all: Vec<_> =
         more.iter().map(|(name, value)| (*name, value.as_str())).chain(variables.iter().copied()).collect();
     let mut controller = program(&[], &all, directory.path())?;
     controller.wait_for_log("logged in to Vault").await?;
+
     let (_, received) = deliver(world, namespace, BOTH).await?;
     controller.terminate().await?.expect(0, &[])?;
     Ok(serde_json::from_str(&received.body)?)
@@ -64,6 +67,7 @@ async fn variables(world: &World) -> Result<()> {
                 tls:\n    vaultCABackends: [\"$MOUNT\"]\nkubernetes:\n  watchNamespace: ~^${NAMESPACE}$\n  \
                 serviceNamespace: $PLACE\n  service: ${SERVICE}\nprometheus: {address: $METRICS}\n\
                 health: {address: $HEALTH}\n";
+
     let given = [
         ("SCHEME", scheme),
         ("HOST", host),
@@ -72,6 +76,7 @@ async fn variables(world: &World) -> Result<()> {
         ("PLACE", "default"),
         ("SERVICE", "kubernetes"),
     ];
+
     let pushed = serves(world, &namespace, yaml, &given).await?;
     ensure!(pushed["ttl"] == 75 && pushed["vaultAddr"] == world.front.address.as_str(), "{pushed}");
     Ok(())
@@ -85,16 +90,20 @@ async fn last_slash(world: &World) -> Result<()> {
     let controller = Controller::logged_in(world, &settings).await?;
     let (_, received) = deliver(world, &namespace, BOTH).await?;
     controller.terminate().await?.expect(0, &[])?;
+
     let pod = Pod::new(world).await?;
     let init = pod.listening(&[]).await?;
     let reply = push(pod.address(), BOTH, &received.body).await?;
     ensure!(reply.status() == 200, "{reply:?}\n{}", init.output.printed());
+
     pod.expect_done(&init.wait().await?, &["vault-token"])?;
     let left: Value = serde_json::from_str(&pod.file("vault-token")?)?;
     ensure!(left["vaultAddr"] == address.as_str(), "{}", left["vaultAddr"]);
+
     let (Some(base), Some(token)) = (left["vaultAddr"].as_str(), left["clientToken"].as_str()) else {
         anyhow::bail!("no texts in vault-token");
     };
+
     let lookup = world.http.get(format!("{base}v1/auth/token/lookup-self")).header("X-Vault-Token", token);
     lookup.send().await?.error_for_status().map(drop).context("the token that was left does not work")
 }

@@ -31,12 +31,15 @@ async fn an_unbound_pod_waits_for_a_binding(suite: &Suite) -> Result<()> {
     let (pod, receiver) = Pod::running(suite, &namespace, "waits", &[Reaction::Accepts]).await?;
     let note = pod.event(suite, "AppRoleNotAllowed").await?;
     ensure!(note.contains(&format!("in the namespace {namespace} to have the AppRole {}", pod.role)), "{note}");
+
     let name = format!("{namespace}/waits");
     explained(&controller, &name, "notBound", 1, &["no binding allows"]).await?;
     ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());
+
     files.write(&[("*", &namespace)])?;
     receiver.wait_for(1).await?;
     pod.event(suite, "SecretIdDelivered").await?;
+
     let metadata = &suite.first_secret_id(&pod.role).await?["metadata"];
     ensure!(metadata["binding"] == "binding-0", "{metadata}");
     Ok(())
@@ -51,11 +54,14 @@ async fn a_removed_binding_stops_a_waiting_pod(suite: &Suite) -> Result<()> {
     let settings = Settings { vault: Some(proxy.url()), ..files.settings() };
     let _controller = Controller::start_with(suite, &namespace, settings).await?;
     proxy.inject("/secret-id", Fault::Answer(503, Vec::new(), r#"{"errors":["Vault is sealed"]}"#), usize::MAX);
+
     let receivers = [
         Receiver::start(loses.ip, &[Reaction::Accepts]).await?,
         Receiver::start(keeps.ip, &[Reaction::Accepts]).await?,
     ];
+
     loses.run(suite).await?;
+
     let asked = || async { Ok(Some(()).filter(|()| !proxy.seen("/secret-id").is_empty())) };
     poll_until("a request for a secret_id", LIMIT, asked).await?;
     files.write(&[(&keeps.role, &namespace)])?;
@@ -75,12 +81,14 @@ async fn an_emptied_file_keeps_the_old_bindings(suite: &Suite) -> Result<()> {
     let pod = Pod::pending(suite, &namespace, "served").await?;
     let receiver = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     std::fs::write(files.0.path().join("teams.yaml"), "")?;
+
     let failing = || async {
         let failing = controller.metric("kubernetesvault_bindings_reload_failing ").await?;
         Ok((failing > 0.0).then_some(()))
     };
     poll_until("a failed reload", LIMIT, failing).await?;
     ensure!(controller.log().contains("teams.yaml: has no key"), "no file is named");
+
     pod.run(suite).await?;
     receiver.wait_for(1).await.map(drop)
 }
@@ -91,6 +99,7 @@ async fn a_shared_pattern_ends_the_start(suite: &Suite) -> Result<()> {
     let code = controller.exit_code().await?;
     let log = controller.log();
     ensure!(code == Some(2) && log.contains("teams.yaml:2: {namespace}-* needs"), "{code:?}: {log}");
+
     let checked = Checked { config: controller.config, kubeconfig: suite.bed.kubeconfig() };
     let checked = checked.run_with(&["--all-pods"]).await?;
     ensure!(checked.code == Some(2) && checked.findings("error")?[0].contains("teams.yaml:2"), "{}", checked.text);
@@ -102,12 +111,14 @@ async fn approle_names_ignore_case(suite: &Suite) -> Result<()> {
     let (shop, billing) = (suite.approle("shop").await?, suite.approle("billing").await?);
     let files = Files::new(&[(&shop.to_uppercase(), &namespace), (&billing, "elsewhere")])?;
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+
     let asks = |name: &'static str, role: String| {
         let namespace = &namespace;
         async move { Pod::of(suite, FakePod::asking_for(namespace, name, &role), &role).await }
     };
     let (allowed, refused) = (asks("shop", shop).await?, asks("billing", billing.to_uppercase()).await?);
     let receiver = Receiver::start(allowed.ip, &[Reaction::Accepts]).await?;
+
     refused.run(suite).await?;
     allowed.run(suite).await?;
     receiver.wait_for(1).await?;
@@ -124,6 +135,7 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
     let controller = Controller::start_with(suite, &namespace, files.settings()).await?;
     let (pod, receiver) = Pod::running(suite, &namespace, "web", &[Reaction::Accepts]).await?;
     let change = async |verb, what: &str| suite.bed.kubectl(&[verb, "namespace", &namespace, what]).await;
+
     let lacks = async |what| {
         let explains = || async {
             let printed = controller.run(&["explain", "pod", &format!("{namespace}/web"), "--output=json"]).await?;
@@ -131,10 +143,12 @@ async fn a_namespace_grants_and_withdraws_its_approles(suite: &Suite) -> Result<
         };
         poll_until(what, LIMIT, explains).await
     };
+
     lacks("labels").await?;
     change("label", "tenant=shop").await?;
     lacks("annotation").await?;
     ensure!(suite.secret_ids(&pod.role).await?.is_empty());
+
     change("annotate", &format!("namespace.boostport.com/vault-approles=other, {}", pod.role)).await?;
     receiver.wait_for(1).await?;
     change("label", "tenant-").await?;
@@ -147,8 +161,10 @@ async fn a_mirror_pod_gets_no_secret_id(suite: &Suite) -> Result<()> {
     let role = suite.approle("mirror").await?;
     let files = Files::new(&[("*", "*")])?;
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+
     let mut annotations = annotations(&role, "init");
     annotations["kubernetes.io/config.mirror"] = json!("0123456789abcdef0123456789abcdef");
+
     let address = suite.address();
     let receiver = Receiver::start(address, &[Reaction::Accepts]).await?;
     let status = init_running(address, 0);
@@ -164,15 +180,19 @@ async fn check_lists_running_pods_without_a_binding(suite: &Suite) -> Result<()>
     let (bound, runs) =
         (Pod::pending(suite, &namespace, "bound").await?, Pod::pending(suite, &namespace, "runs").await?);
     runs.run_application(suite).await?;
+
     let files = Files::new(&[(&bound.role, &namespace)])?;
     let checked = Checked::watching(suite, &namespace).await?;
     checked.add_section(&files.section(false))?;
+
     let printed = checked.run_with(&["--all-pods"]).await?;
     let unbound = &printed.json()?["unboundPods"];
     let expected = json!([{"namespace": namespace, "name": "runs", "serviceAccount": "default", "appRole": runs.role}]);
     ensure!(printed.code == Some(0) && *unbound == expected, "{}", printed.text);
+
     let warnings = printed.findings("warning")?.join("\n");
     ensure!(warnings.contains(&format!("{}: {namespace}/runs -> add a binding", runs.role)), "{warnings}");
+
     let without = checked.run().await?.json()?;
     ensure!(without.get("unboundPods").is_none(), "{without}");
     Ok(())

@@ -43,22 +43,26 @@ async fn running(suite: &Suite, namespace: &str, name: &str) -> Result<Pod> {
 async fn call_once(from: IpAddr, to: IpAddr, token: &str) -> Result<String> {
     let socket = TcpSocket::new_v4()?;
     socket.bind((from, 0).into())?;
+
     let config = rustls::ClientConfig::builder_with_provider(testbed::tls_provider().into())
         .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyCertificate::default()));
     let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
     let mut stream = connector.connect(to.into(), socket.connect((to, CALL_PORT).into()).await?).await?;
+
     let request = format!(
         "POST /v1/call HTTP/1.1\r\nconnection: upgrade\r\nupgrade: kv-push/1\r\nauthorization: Bearer {token}\r\n\r\n"
     );
     stream.write_all(request.as_bytes()).await?;
+
     let mut sent = Vec::new();
     while let Ok(1..) = stream.read_buf(&mut sent).await {
         if sent.ends_with(b"}") {
             stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await?;
         }
     }
+
     Ok(String::from_utf8(sent)?)
 }
 
@@ -106,8 +110,10 @@ async fn calls_are_limited_to_one_a_minute(suite: &Suite) -> Result<()> {
     for _ in 0..300 {
         idle.push(TcpStream::connect((address, CALL_PORT)).await?);
     }
+
     let token = pod.token(suite).await?;
     ensure!(call(pod.ip, address, &token, 101).await?.contains("\"podName\":\"web\""));
+
     pod.event(suite, "SecretIdDelivered").await?;
     ensure!(call(pod.ip, address, &token, 429).await?.contains("retry-after: "));
     ensure!(suite.secret_ids(&pod.role).await?.len() == 1);
@@ -119,12 +125,14 @@ async fn a_call_gets_one_secret_id_despite_crashes(suite: &Suite) -> Result<()> 
     let (mut controller, address, pod) = start(suite, vault.settings()).await?;
     let token = pod.token(suite).await?;
     vault.inject("/secret-id", Fault::Hang, 1);
+
     let crash = async {
         vault.wait_for("/secret-id").await?;
         controller.crash().await
     };
     let (interrupted, ()) = tokio::try_join!(call(pod.ip, address, &token, 101), crash)?;
     ensure!(!interrupted.contains("podName"));
+
     // A call in the same second has the same key in the ledger, so it gets no push.
     let pushed = || async { Ok(call(pod.ip, address, &token, 101).await?.contains("podName").then_some(())) };
     testbed::poll_until("a push", LIMIT, pushed).await?;
@@ -140,9 +148,11 @@ async fn a_call_beyond_the_limits_gets_retry_after(suite: &Suite) -> Result<()> 
     let (_controller, address, first) = start(suite, Settings { sections, ..Settings::default() }).await?;
     let second = running(suite, &first.fake.namespace, "second").await?;
     call(first.ip, address, &first.token(suite).await?, 101).await?;
+
     let sent = call_once(second.ip, address, &second.token(suite).await?).await?;
     let says = ["HTTP/1.1 503", "retry-after: 5\r\n", "limits.perNamespacePerSecond"];
     ensure!(says.iter().all(|words| sent.contains(words)), "{:?}", sent.lines().next());
+
     second.event(suite, "SecretIdDelayed").await?;
     ensure!(suite.secret_ids(&second.role).await?.is_empty());
     Ok(())

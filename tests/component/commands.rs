@@ -31,16 +31,19 @@ async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Re
     let checked = Checked::new(suite, &namespace, &token)?;
     let printed = checked.run().await?;
     ensure!(printed.code == Some(0) && printed.findings("error")?.is_empty(), "{}", printed.text);
+
     // There are no bindings, and the permissions and the token are not the controller's.
     let mut warnings = printed.findings("warning")?;
     // These are the pods of other cases.
     warnings.retain(|warning| !warning.contains("watchNamespace does not match their namespaces"));
     ensure!(warnings.len() == 3 && warnings[1].contains("kubeconfig's user"), "{warnings:?}");
+
     let passed = printed.findings("ok")?.join("\n");
     let role = format!("AppRole \"{}\" ({namespace}/waits) exists, and the policy allows it", pod.role);
     for words in [role.as_str(), "unsealed and active", "passes the startup checks", "renew itself", "pending: 1"] {
         ensure!(passed.contains(words), "no {words:?} in {passed}");
     }
+
     ensure!(suite.secret_ids(&pod.role).await?.is_empty(), "a secret_id was made");
     ensure!(!printed.text.contains(&token), "the token was printed");
 
@@ -55,15 +58,19 @@ async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Re
     let token = suite.token(ControllerPolicy::Minimal).await?;
     let mut checked = Checked::new(suite, &namespace, &token)?;
     checked.kubeconfig = watcher_kubeconfig(suite, &namespace).await?;
+
     let printed = checked.run().await?;
     let (errors, warnings) = (printed.findings("error")?, printed.findings("warning")?.join("\n"));
     ensure!(printed.code == Some(1) && errors.len() == 1, "{}", printed.text);
     ensure!(errors[0].contains("endpointslices") && errors[0].contains("do not find each other"), "{errors:?}");
+
     for words in ["create events", "get endpoints kubernetes", "list pods in the namespace default"] {
         ensure!(warnings.contains(words), "no {words:?} in {warnings}");
     }
+
     let mut wide = Checked::new(suite, "~.", &token)?;
     wide.kubeconfig = checked.kubeconfig;
+
     let printed = wide.run().await?;
     let errors = printed.findings("error")?.join("\n");
     ensure!(errors.contains("list pods in all namespaces") && errors.contains("ClusterRole"), "{errors}");
@@ -80,6 +87,7 @@ async fn check_explains_an_invalid_token(suite: &Suite) -> Result<()> {
         ensure!(printed.code == Some(1) && errors.contains(words), "{}", printed.text);
         ensure!(!printed.text.contains(token), "the token was printed");
     }
+
     Ok(())
 }
 
@@ -93,13 +101,17 @@ async fn check_distinguishes_vault_states_and_certificates(suite: &Suite) -> Res
         let errors = printed.findings("error")?;
         ensure!(printed.code == Some(1) && errors.len() == 1 && errors[0].contains(words), "{errors:?}");
     }
+
     proxy.inject("lookup-self", Fault::Reset, 1);
     behind.run().await?.says(1, &["Vault cannot be reached"])?;
+
     let elsewhere = Checked::with(suite, "default", &token, "https://127.0.0.1:1", "")?;
     elsewhere.run().await?.says(1, &["check that Vault listens"])?;
+
     let address = suite.vault()?.address();
     let public = Checked::with(suite, "default", &token, address, "")?;
     public.run().await?.says(1, &["UnknownIssuer", "vault.tls.caCert"])?;
+
     let ca = suite.ca_file();
     let tls = format!("  tls: {{caCert: {}, serverName: vault.example.com}}\n", ca.display());
     let misnamed = Checked::with(suite, "default", &token, address, &tls)?;
@@ -109,19 +121,24 @@ async fn check_distinguishes_vault_states_and_certificates(suite: &Suite) -> Res
 async fn check_names_the_roles_that_pods_cannot_get(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "roles").await?;
     let there = Pod::pending(suite, &namespace, "there").await?;
+
     for (name, role) in [("gone", "no-such-role"), ("bad", "../../token/create")] {
         create(suite, &FakePod::asking_for(&namespace, name, role)).await?;
     }
+
     let limited = Checked::watching(suite, &namespace).await?.run().await?;
     let (errors, warnings) = (limited.findings("error")?, limited.findings("warning")?.join("\n"));
     ensure!(limited.code == Some(1) && errors.len() == 1, "{}", limited.text);
+
     let gone = format!("AppRole \"no-such-role\" ({namespace}/gone) does not exist");
     ensure!(errors[0].contains(&gone), "{errors:?}");
     ensure!(warnings.contains(&format!("{namespace}/bad gets no token")), "{warnings}");
+
     // The Go version's policy allows only the request for a secret_id, whose refusal also shows whether a role exists.
     let minimal = Checked::new(suite, &namespace, &suite.token(ControllerPolicy::Minimal).await?)?.run().await?;
     let warnings = minimal.findings("warning")?.join("\n");
     ensure!(minimal.findings("error")? == errors && warnings.contains("may not be destroyed"), "{}", minimal.text);
+
     let exists = format!("AppRole \"{}\" ({namespace}/there) exists", there.role);
     ensure!(minimal.findings("ok")?.join("\n").contains(&exists), "{}", minimal.text);
     ensure!(suite.secret_ids(&there.role).await?.is_empty(), "a secret_id was made");
@@ -135,13 +152,16 @@ async fn check_lists_all_configuration_errors_and_exits_2(suite: &Suite) -> Resu
     let printed = checked.run().await?;
     let errors = printed.findings("error")?.join("\n");
     ensure!(printed.code == Some(2), "exit code {:?}", printed.code);
+
     for key in
         ["vault.addr", "vault.token", "kubernetes.watchNamespace", "kubernetes.service", "kubernetes.serviceNamespace"]
     {
         ensure!(errors.contains(key), "no {key} in {errors}");
     }
+
     ensure!(printed.findings("warning")?.join("\n").contains("vault.tokn"), "{}", printed.text);
     ensure!(!printed.text.contains("canary"), "a value was printed");
+
     let nowhere = Checked { config: "/nowhere/kubernetes-vault.yml".into(), ..checked };
     nowhere.run().await?.says(2, &["cannot read the configuration file", "--config"])
 }
@@ -154,6 +174,7 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     let refuses = Pod::pending(suite, &namespace, "refuses").await?;
     let says = Reaction::Answers(412, "", "Vault does not know VAULT_ROLE_ID");
     let _no = Receiver::start(refuses.ip, &[says]).await?;
+
     let silent = Pod::pending(suite, &namespace, "silent").await?;
     let unable = Pod::pending(suite, &namespace, "unable").await?;
     let _later = Receiver::start(unable.ip, &[Reaction::Answers(503, "retry-after: 60\r\n", "Vault is down")]).await?;
@@ -161,27 +182,34 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     let unknown = FakePod::asking_for(&namespace, "unknown", "no-such-role");
     let unknown = Pod::of(suite, unknown, "no-such-role").await?;
     let _waits = Receiver::start(unknown.ip, &[Reaction::Accepts]).await?;
+
     let stolen = Pod::pending(suite, &namespace, "stolen").await?;
     let used = Reaction::Answers(422, "", "used: Vault does not know the wrapping token");
     let _robbed = Receiver::start(stolen.ip, &[used]).await?;
     let closes = Pod::pending(suite, &namespace, "closes").await?;
     let _hangs_up = Receiver::start(closes.ip, &[Reaction::Closes]).await?;
+
     for pod in [&served, &refuses, &silent, &unable, &fallen, &unknown, &stolen, &closes] {
         pod.run(suite).await?;
     }
+
     create(suite, &FakePod::asking_for(&namespace, "parent", "../../token/create")).await?;
     create(suite, &FakePod::plain(&namespace, "plain")).await?;
+
     let mut half = FakePod::asking_for(&namespace, "half", "web");
     half.annotations.remove("pod.boostport.com/vault-init-container");
     create(suite, &half).await?;
+
     let idle = Pod::pending(suite, &namespace, "idle").await?;
     takes.wait_for(1).await?;
     explained(&controller, &name("served"), "deliveredStillRuns", 0, &["attempt"]).await?;
+
     let status = controller.run(&["status", "--output=json"]).await?;
     let json = status.json()?;
     ensure!(status.code == Some(0) && json["role"] == "leader", "{}", status.text);
     ensure!(json["anotherClusterMetMs"].is_null() && json["vault"].is_null(), "{}", status.text);
     ensure!(json["waiting"]["pods"].as_u64() >= Some(1), "{}", status.text);
+
     let attempt = takes.pushes()[0].attempt().to_owned();
     served.exit(suite, 0, &format!("attempt={attempt}")).await?;
     explained(&controller, &name("served"), "delivered", 0, &["has its token", &attempt]).await?;
@@ -192,14 +220,17 @@ async fn explain_names_the_cause_for_each_pod(suite: &Suite) -> Result<()> {
     explained(&controller, &name("stolen"), "tokenUsedByAnother", 1, &["another client"]).await?;
     explained(&controller, &name("closes"), "retrying", 1, &["no complete answer"]).await?;
     explained(&controller, &name("parent"), "podRefused", 1, &["not a valid AppRole name"]).await?;
+
     fallen.exit(suite, 5, "").await?;
     explained(&controller, &name("fallen"), "initContainerFailed", 1, &["exit code 5", "port 50000"]).await?;
     explained(&controller, &name("plain"), "notAnnotated", 1, &["no kubernetes-vault annotations"]).await?;
     explained(&controller, &name("half"), "podRefused", 1, &["vault-init-container is missing"]).await?;
     explained(&controller, &name(&idle.fake.name), "initContainerNotStarted", 0, &[]).await?;
     explained(&controller, &name("absent"), "notFound", 1, &["There is no pod"]).await?;
+
     let outside = FakePod::asking_for("default", &suite.name("outside"), "web");
     create(suite, &outside).await?;
+
     let outside = format!("default/{}", outside.name);
     explained(&controller, &outside, "namespaceNotWatched", 1, &["kubernetes.watchNamespace"]).await
 }
@@ -210,18 +241,22 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     // Before the login, every pod gets the same refusal.
     controller.wait_for_log("logged in to Vault").await?;
+
     let answers = |status, body| {
         proxy.heal();
         proxy.inject("", Fault::Answer(status, Vec::new(), body), usize::MAX);
     };
     answers(503, SEALED);
+
     let waiting = async |name: &str| {
         let (_, receiver) = Pod::running(suite, &namespace, name, &[Reaction::Accepts]).await?;
         anyhow::Ok(receiver)
     };
     let receiver = waiting("first").await?;
+
     let name = format!("{namespace}/first");
     explained(&controller, &name, "vaultUnavailable", 1, &["Vault is sealed"]).await?;
+
     let status = controller.run(&["status"]).await?;
     status.says(1, &["! this replica cannot use Vault: Vault is sealed", "vault    not usable"])?;
     answers(429, STANDBY);
@@ -230,6 +265,7 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     receiver.wait_for(1).await?;
     explained(&controller, &name, "deliveredStillRuns", 0, &[]).await?;
     answers(403, DENIED);
+
     let _waits = waiting("second").await?;
     let name = format!("{namespace}/second");
     explained(&controller, &name, "vaultUnavailable", 1, &["token"]).await
@@ -242,22 +278,28 @@ async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Res
     for command in [["explain", "pod", "a/b"].as_slice(), &["status"], &["recover"]] {
         let with_config = [command, &[config.as_str()]].concat();
         run(&with_config).await?.says(1, &["is the controller running"])?;
+
         let for_programs = run(&[&with_config[..], &["--output=json"]].concat()).await?;
         let error = for_programs.json()?["error"].as_str().unwrap_or_default().to_owned();
         ensure!(for_programs.code == Some(1) && error.contains("is the controller running"), "{}", for_programs.text);
+
         let nowhere = [command, &["--config=/nowhere.yml"]].concat();
         run(&nowhere).await?.says(2, &["cannot read the configuration file"])?;
     }
+
     let mut homeless = program()?;
     homeless.args(["check", "--output=json", &config]).env("HOME", "/nowhere");
+
     let homeless = Printed::of(homeless.output().await?)?;
     let errors = homeless.findings("error")?;
     let remedy = " -> set KUBECONFIG, or run this in the controller's pod";
     ensure!(homeless.code == Some(1) && errors.iter().any(|one| one.ends_with(remedy)), "{}", homeless.text);
+
     run(&["status"]).await?.says(2, &["exec service/kubernetes-vault -- kubernetes-vault status"])?;
     run(&["--version"]).await?.says(0, &["Kubernetes-Vault controller "])?;
     run(&["explain", "pod", "web-0"]).await?.says(2, &["NAMESPACE/NAME"])?;
     run(&["version"]).await?.says(0, &["Kubernetes-Vault controller "])?;
+
     let version = run(&["version", "--output", "json"]).await?;
     ensure!(version.json()?["version"].is_string() && version.code == Some(0), "{}", version.text);
     run(&["--help"]).await?.says(0, &["explain", "check", "Exit codes:"])

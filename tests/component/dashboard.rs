@@ -35,6 +35,7 @@ const ABSENT: [&str; 11] = [
 async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
     let (namespace, controller) = Controller::in_new_namespace(suite, "dashboard").await?;
     let folder = tempfile::tempdir()?;
+
     let config = format!(
         "global: {{scrape_interval: 500ms}}\nscrape_configs:\n- job_name: kubernetes-vault\n  static_configs:\n  \
          - {{targets: ['{}'], labels: {{namespace: {namespace}}}}}\n",
@@ -42,6 +43,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
     );
     let path = folder.path().join("prometheus.yml");
     std::fs::write(&path, config)?;
+
     let address = format!("{}:9090", suite.address());
     let _prometheus = Command::new("prometheus")
         .arg(format!("--config.file={}", path.display()))
@@ -51,6 +53,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
         .kill_on_drop(true)
         .spawn()
         .context("cannot start prometheus; scripts/prerequisites installs it")?;
+
     let (_, receiver) = Pod::running(suite, &namespace, "served", &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
 
@@ -92,11 +95,13 @@ fn queries() -> Result<Vec<(String, String)>> {
             if query.contains("$watcher") || ABSENT.iter().any(|metric| query.contains(metric)) {
                 continue;
             }
+
             let replaced = [("$__rate_interval", "1m"), ("$__range", "1h"), ("$job", ".*"), ("$namespace", ".*")]
                 .iter()
                 .fold(query.to_owned(), |query, (variable, value)| query.replace(variable, value));
             queries.push((panel["title"].to_string(), replaced));
         }
     }
+
     Ok(queries)
 }

@@ -62,6 +62,7 @@ fn main() -> ExitCode {
     testbed::enter();
     let mut runner = Runner::from_args();
     let pool = Pool::new(1, CASES_AT_ONCE, Suite::start);
+
     // Slow cases start first; those that run alone come last.
     let parts = [
         secrets::ALL,
@@ -97,13 +98,16 @@ fn main() -> ExitCode {
         push::outages::ALL,
         explain::outages::ALL,
     ];
+
     let mut cases = parts.concat();
     cases.sort_by_key(|case| matches!(case.body, Body::On(Needs::Exclusive, _)));
+
     for case in cases {
         let name = format!("{}::{}", case.module.trim_start_matches("component::").replace("::", "_"), case.name);
         runner.add_case(case, |runner, access, function| {
             runner.add(&name, pool, access, async move |suite| with_logs(function(suite).await));
         });
     }
+
     runner.run()
 }

@@ -46,13 +46,16 @@ async fn a_binding_can_require_a_proof(suite: &Suite) -> Result<()> {
     let (new, old) = (Pod::pending(suite, &namespace, "new").await?, Pod::pending(suite, &namespace, "old").await?);
     let token = new.token(suite).await?;
     let _proves = Receiver::showing(new.ip, &token).await?;
+
     // An old pod spec, or a relay that pretends to be one.
     let silent = Receiver::start(old.ip, &[Reaction::Accepts]).await?;
     tokio::try_join!(new.run(suite), old.run(suite))?;
     new.event(suite, "SecretIdDelivered").await?;
     ensure!(old.event(suite, "PodNotProven").await?.contains("Mount the volume"));
+
     explained(&controller, &format!("{namespace}/old"), "notProven", 1, &["requires a token"]).await?;
     ensure!(controller.metric("kubernetesvault_proofs_total{result=\"ok\"}").await? >= 1.0);
+
     let log = controller.log();
     ensure!(log.contains("binding=\"all\"") && token.split('.').all(|part| !log.contains(part)));
     got_nothing(suite, &old, &silent).await
@@ -65,6 +68,7 @@ async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
     let deleted = Pod::pending(suite, &namespace, "same-name").await?;
     let of_deleted = deleted.token(suite).await?;
     fake_pods::delete(&suite.bed.client(), &deleted.fake).await?;
+
     let rejected = async |name, token| {
         let pod = Pod::pending(suite, &namespace, name).await?;
         let receiver = Receiver::showing(pod.ip, token).await?;
@@ -72,6 +76,7 @@ async fn token_of_another_pod_is_rejected(suite: &Suite) -> Result<()> {
         pod.event(suite, "PodImpostor").await?;
         got_nothing(suite, &pod, &receiver).await
     };
+
     try_join_all([rejected("web", &other), rejected("same-name", &of_deleted)]).await?;
     ensure!(controller.log().contains(&format!("other={namespace}/other")));
     Ok(())
@@ -86,12 +91,15 @@ async fn a_review_decides_what_the_keys_cannot(suite: &Suite) -> Result<()> {
         let pod = Pod::pending(suite, &namespace, "web").await?;
         let token = pod.token(suite).await?;
         let receiver = Receiver::showing(pod.ip, &token).await?;
+
         pod.run(suite).await?;
         receiver.wait_for(1).await?;
+
         let log = controller.log();
         ensure!(log.contains("verified with a TokenReview") && token.split('.').all(|part| !log.contains(part)));
         Ok(())
     };
+
     let (unknown_key, other_issuer) = ((r#""kid""#, r#""xid""#), (r#""issuer":"https"#, r#""issuer":"other"#));
     try_join_all([unknown_key, other_issuer].map(served)).await.map(drop)
 }
@@ -104,16 +112,19 @@ async fn a_proof_ends_with_its_leader(suite: &Suite) -> Result<()> {
     let pod = Pod::pending(suite, &namespace, "web").await?;
     let token = pod.token(suite).await?;
     let proven = Receiver::showing(pod.ip, &token).await?;
+
     // Holds the leader between the proof and the push.
     vault.inject("/secret-id", Fault::Hang, 1);
     pod.run(suite).await?;
     vault.wait_for("/secret-id").await?;
     drop(proven);
     controller.crash().await?;
+
     let impostor = Receiver::start(pod.ip, &[Reaction::Accepts]).await?;
     pod.event(suite, "PodNotProven").await?;
     got_nothing(suite, &pod, &impostor).await?;
     drop(impostor);
+
     let listens = || async { Ok(Receiver::showing(pod.ip, &token).await.ok()) };
     let proven = poll_until("a free port", LIMIT, listens).await?;
     pod.event(suite, "SecretIdDelivered").await?;
@@ -131,6 +142,7 @@ fn forge(suite: &Suite, real: &str, case: &str) -> Result<String> {
         Ok(serde_json::from_slice(&wire::proof::unverified_claims(token).context("no token")?)?)
     };
     let (mut header, mut claims) = (second_part(&format!(".{real}"))?, second_part(real)?);
+
     let mut key = KeyPair::from_pem(&suite.bed.control_plane().signing_key()?)?;
     let now = jiff::Timestamp::now().as_second();
     let remove = |object: &mut Value, key| object.as_object_mut().and_then(|object| object.remove(key));
@@ -150,6 +162,7 @@ fn forge(suite: &Suite, real: &str, case: &str) -> Result<String> {
         "too-long" => claims["more"] = json!("x".repeat(10_000)),
         _ => {}
     }
+
     let signed = format!("{}.{}", base64(header.to_string()), base64(claims.to_string()));
     let random = SystemRandom::new();
     let signature = match case {
@@ -177,6 +190,7 @@ async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "forged").await?;
     let (time, signature, unreadable) =
         (Some("compare the clocks"), Some("not signed by"), Some("not the service account token"));
+
     // The words of the Event, and whether TokenReview accepts the token. The controller accepts no more than that.
     let cases = [
         ("unchanged", None, true),
@@ -195,12 +209,15 @@ async fn invalid_tokens_are_rejected(suite: &Suite) -> Result<()> {
         ("empty", unreadable, false),
         ("too-long", unreadable, true),
     ];
+
     let check = async |(case, words, reviewed): (&str, Option<&str>, bool)| {
         let pod = Pod::pending(suite, &namespace, case).await?;
         let token = forge(suite, &pod.token(suite).await?, case)?;
         ensure!(token.is_empty() || passes_token_review(suite, &token).await? == reviewed, "TokenReview of {case}");
+
         let receiver = Receiver::showing(pod.ip, &token).await?;
         pod.run(suite).await?;
+
         let Some(words) = words else { return receiver.wait_for(1).await.map(drop) };
         let note = pod.event(suite, "PodNotProven").await?;
         ensure!(note.to_lowercase().contains(words), "{case}: {note}");
@@ -215,16 +232,20 @@ async fn proofs_outlast_the_api_server_and_its_key(suite: &Suite) -> Result<()> 
     let plane = suite.bed.control_plane();
     let during = Pod::pending(suite, &namespace, "during").await?;
     let old = during.token(suite).await?;
+
     during.run(suite).await?;
     controller.wait_for_log("does not answer yet").await?;
     plane.rotate_signing_key()?;
     plane.kill_api_server().await;
+
     let served = async { Receiver::showing(during.ip, &old).await?.wait_for(1).await }.await;
     plane.start_api_server().await?;
     served?;
+
     let after = Pod::pending(suite, &namespace, "after").await?;
     let new = after.token(suite).await?;
     ensure!(new.split('.').next() != old.split('.').next(), "the key is the same");
+
     let receiver = Receiver::showing(after.ip, &new).await?;
     after.run(suite).await?;
     receiver.wait_for(1).await.map(drop)

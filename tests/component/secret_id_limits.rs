@@ -24,12 +24,15 @@ fn limited(namespace: &str, role: &str, limits: &str) -> String {
 async fn secret_id_limits_reach_vault(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "limited").await?;
     let pod = Pod::pending(suite, &namespace, "limited").await?;
+
     // The AppRole allows one use.
     let limits = "{ttl: 5m, numUses: 1, cidrs: [pod, 10.0.0.0/8], tokenCIDRs: [pod]}";
     let files = Files::with(&limited(&namespace, &pod.role, limits))?;
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await?;
+
     let secret_id = suite.first_secret_id(&pod.role).await?;
     let address = format!("{}/32", pod.ip);
     for (key, expected) in [
@@ -40,6 +43,7 @@ async fn secret_id_limits_reach_vault(suite: &Suite) -> Result<()> {
     ] {
         ensure!(secret_id[key] == expected, "{key}: {secret_id}");
     }
+
     Ok(())
 }
 
@@ -49,6 +53,7 @@ async fn wrong_cidrs_stop_only_their_approle(suite: &Suite) -> Result<()> {
         (Pod::pending(suite, &namespace, "refused").await?, Pod::pending(suite, &namespace, "served").await?);
     let path = format!("auth/approle/role/{}", refused.role);
     suite.vault()?.write(&path, &json!({"secret_id_bound_cidrs": ["192.168.0.0/16"]})).await?;
+
     let bindings =
         limited(&namespace, &refused.role, "{cidrs: [pod]}") + &limited(&namespace, &served.role, "{ttl: 5m}");
     let files = Files::with(&bindings)?;
@@ -57,12 +62,15 @@ async fn wrong_cidrs_stop_only_their_approle(suite: &Suite) -> Result<()> {
         Receiver::start(refused.ip, &[Reaction::Accepts]).await?,
         Receiver::start(served.ip, &[Reaction::Accepts]).await?,
     ];
+
     refused.run(suite).await?;
     let note = refused.event(suite, "AppRoleRefused").await?;
     ensure!(note.contains("subset") && note.contains("widen the AppRole's"), "{note}");
+
     served.run(suite).await?;
     receivers[1].wait_for(1).await?;
     ensure!(receivers[0].pushes().is_empty() && suite.secret_ids(&refused.role).await?.is_empty());
+
     let status = controller.status().await?;
     ensure!(status.contains("vault    usable") && !controller.log().contains("Vault is unavailable"), "{status}");
     Ok(())
@@ -74,14 +82,18 @@ async fn a_dual_stack_pod_needs_both_families(suite: &Suite) -> Result<()> {
     let path = format!("auth/approle/role/{}", pod.role);
     let ipv4 = format!("{}/32", pod.ip);
     suite.vault()?.write(&path, &json!({"secret_id_bound_cidrs": [ipv4]})).await?;
+
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
     let status = json!({"status": {"podIPs": [{"ip": pod.ip}, {"ip": "fd00::7"}]}}).to_string();
     let patch = ["patch", "pod", "dual", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &status];
     suite.bed.kubectl(&patch).await?;
+
     let files = Files::with(&limited(&namespace, &pod.role, "{cidrs: [pod]}"))?;
     let _controller = Controller::start_with(suite, &namespace, files.settings()).await?;
+
     let note = pod.event(suite, "AppRoleRefused").await?;
     ensure!(note.contains("add a block of each family"), "{note}");
+
     suite.vault()?.write(&path, &json!({"secret_id_bound_cidrs": [ipv4, "fd00::/64"]})).await?;
     receiver.wait_for(1).await.map(drop)
 }
@@ -94,6 +106,7 @@ async fn limits_are_never_left_out(suite: &Suite) -> Result<()> {
     let files = Files::with(&limited(&namespace, &pod.role, "{ttl: 5m}"))?;
     let _controller = Controller::start_with(suite, &namespace, Settings { token, ..files.settings() }).await?;
     let receiver = pod.run_with(suite, &[Reaction::Accepts]).await?;
+
     let note = pod.event(suite, "AppRoleRefused").await?;
     ensure!(note.contains("allowed_parameters"), "{note}");
     ensure!(receiver.pushes().is_empty() && suite.secret_ids(&pod.role).await?.is_empty());

@@ -37,6 +37,7 @@ async fn no_output_contains_a_secret(suite: &Suite) -> Result<()> {
         // Again with a Vault whose errors repeat the request.
         runs.push(run(suite, "debug", format, true));
     }
+
     try_join_all(runs).await.map(drop)
 }
 
@@ -48,27 +49,34 @@ async fn run(suite: &Suite, level: &'static str, format: &'static str, bad_vault
     if bad_vault {
         repeat_the_token(&proxy, settings.token.as_deref().unwrap_or_default());
     }
+
     let mut controller = Controller::start_with(suite, &namespace, settings).await?;
     let core = controller.limits()?.lines().find(|line| line.starts_with("Max core file size")).map(str::to_owned);
     ensure!(
         core.as_ref().is_some_and(|line| line.matches(" 1 ").count() == 2 || line.matches(" 0 ").count() == 2),
         "a crash may leave a core dump: {core:?}"
     );
+
     let pods = PushedPods::up(suite, &namespace).await?;
     pods.check_events(suite).await?;
+
     let mut everything = vec![
         ("the metrics".to_owned(), controller.local.metrics().await?),
         ("the status".to_owned(), controller.status().await?),
     ];
+
     for (path, content) in controller.storage()? {
         everything.push((path.display().to_string(), String::from_utf8_lossy(&content).into_owned()));
     }
+
     controller.terminate()?;
     controller.exit_code().await?;
+
     let events: Api<Event> = Api::namespaced(suite.bed.client(), &namespace);
     for event in events.list(&ListParams::default()).await? {
         everything.push(("an Event".to_owned(), serde_json::to_string(&event)?));
     }
+
     everything.push(("the log".to_owned(), controller.log()));
 
     let pushes = pods.collect_secrets(suite, &mut needles).await?;
@@ -94,6 +102,7 @@ async fn settings(
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(vec!["controller".to_owned()])?.self_signed(&key)?;
     let (secret, pem) = (key.serialize_der(), key.serialize_pem());
+
     // The end of a private key, as hex: unique random bytes.
     let secret: String = secret.iter().rev().take(32).map(|byte| format!("{byte:02x}")).collect();
     let stem = suite.bed.directory().join(suite.name("canary"));
@@ -103,6 +112,7 @@ async fn settings(
     needles.add(&token);
     needles.add(&secret);
     pem.lines().filter(|line| !line.starts_with('-')).for_each(|line| needles.add(line));
+
     Ok(Settings {
         vault: proxy.map(FaultProxy::url),
         token: Some(token),
@@ -124,6 +134,7 @@ fn repeat_the_token(proxy: &FaultProxy, token: &str) {
         let times = if status == 403 { 2 } else { 1 };
         proxy.inject("/secret-id", Fault::Answer(status, Vec::new(), body), times);
     }
+
     proxy.inject("/destroy", Fault::Answer(500, Vec::new(), body), 1);
 }
 
@@ -144,6 +155,7 @@ impl PushedPods {
             let (pod, receiver) = Pod::running(suite, namespace, name, script).await?;
             pods.insert(name, (pod, receiver));
         }
+
         Ok(Self { pods })
     }
 
@@ -157,9 +169,11 @@ impl PushedPods {
         {
             self.pod(name)?.0.event(suite, reason).await?;
         }
+
         let (pod, receiver) = self.pod("dies")?;
         receiver.wait_for(1).await?;
         pod.event(suite, "SecretIdRetrying").await?;
+
         // The termination message repeats the token: the worst case.
         let words = receiver.pushes()[0].message["token"].as_str().unwrap_or_default().to_owned();
         pod.exit(suite, 1, &words).await?;
@@ -173,10 +187,12 @@ impl PushedPods {
         for (pod, receiver) in self.pods.values() {
             let role_id = vault.read(&format!("auth/approle/role/{}/role-id", pod.role)).await?;
             needles.add(role_id.pointer("/data/role_id").and_then(Value::as_str).context("no role_id")?);
+
             for push in receiver.pushes() {
                 let token = push.message["token"].as_str().context("a push without a token")?;
                 needles.add(token);
                 attempts.push(push.attempt().to_owned());
+
                 // The last accepted token can still be unwrapped.
                 let unwrapped = vault.call(Method::POST, "sys/wrapping/unwrap", Some(token), None).await;
                 if let Ok(answer) = unwrapped {
@@ -184,6 +200,7 @@ impl PushedPods {
                 }
             }
         }
+
         Ok(attempts)
     }
 }
@@ -194,9 +211,11 @@ fn check_what_was_searched(everything: &[(String, String)], attempts: &[String])
     ensure!(named("the metrics", "kubernetesvault_push_outcomes_total{outcome=\"unable\"} 1"), "not the metrics");
     ensure!(named("an Event", "[token]"), "no Event shows what a receiver repeated");
     ensure!(named("the status", "leader"), "not the status");
+
     for attempt in attempts {
         ensure!(named("raft", attempt), "the ledger's files were not searched: attempt {attempt} is in none");
     }
+
     Ok(())
 }
 
@@ -225,6 +244,7 @@ impl Line {
             let rest = text.split_once(&format!(" {name}="))?.1;
             Some((name, rest.split(' ').next().unwrap_or_default().to_owned()))
         };
+
         Self {
             level: text.split_whitespace().nth(1).unwrap_or_default().to_owned(),
             delivered: text.contains(" delivered pod="),
@@ -246,12 +266,14 @@ fn check_log(log: &str, level: &str, format: &str) -> Result<()> {
         let at = rank(&line.level);
         ensure!(at.is_some() && at >= rank(level), "at {level} there is a line of {}: {text}", line.level);
         ensure!(!line.has("attempt") || (line.has("pod") && line.has("pod.uid")), "an attempt of which pod? {text}");
+
         if line.delivered {
             ensure!(FIELDS.iter().all(|field| line.has(field)), "fields are missing: {text}");
             ensure!(line.fields["duration_ms"].parse::<u64>().is_ok(), "{text}");
             *delivered.entry(line.fields["attempt"].clone()).or_default() += 1;
         }
     }
+
     let deliveries = if rank(level) <= rank("info") { 2 } else { 0 };
     ensure!(delivered.len() == deliveries && delivered.values().all(|times| *times == 1), "{delivered:?}");
     ensure!((rank(level) <= rank("warn")) == log.contains("not delivered: "), "what came to nothing is at warn");

@@ -20,8 +20,10 @@ testbed::cases! {
 async fn a_cluster_that_kind_up_did_not_make_is_refused(_: Arc<Cluster>) -> Result<()> {
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(&file, "current-context: production\n")?;
+
     let mut run = Command::new(std::env::current_exe()?);
     run.env("KV_E2E", "kind").env("KUBECONFIG", file.path()).stdin(Stdio::null()).kill_on_drop(true);
+
     let output = timeout(RUN_LIMIT, run.output()).await.context("a run on a foreign cluster does not end")??;
     let output_text = String::from_utf8_lossy(&output.stderr);
     ensure!(

@@ -32,10 +32,12 @@ fn main() -> ExitCode {
     if place == Place::Testbed {
         testbed::enter();
     }
+
     let (mut runner, pools) = (Runner::from_args(), Pools::new(place));
     let (shared, exclusive) = (beside_each_other(), one_by_one());
     let known = |name: &&str| shared.iter().chain(&exclusive).any(|case| case.name == *name);
     assert!(kind::SMOKE.iter().all(known), "kind::SMOKE names a case that does not exist");
+
     for (cases, access) in [(shared, Access::Shared), (exclusive, Access::Exclusive)] {
         for case in cases {
             runner.add_case(case, |runner, on, function| {
@@ -45,10 +47,12 @@ fn main() -> ExitCode {
             });
         }
     }
+
     if place == Place::Kind && !runner.has_cases() {
         eprintln!("e2e: no case for this cluster has such a name");
         return ExitCode::FAILURE;
     }
+
     runner.run()
 }
 

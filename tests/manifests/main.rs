@@ -38,12 +38,14 @@ fn main() -> ExitCode {
     if let Err(error) = vault_scripts::gitops::terraform::tools() {
         eprintln!("The case of the Terraform modules will fail: {error:#}");
     }
+
     testbed::enter();
     let mut runner = Runner::from_args();
     let api_servers = Pool::new(API_SERVERS, 1, clusters::start_api_server);
     let with_nodes = Pool::new(CLUSTERS, 1, async || clusters::with_nodes()?.start().await);
     let with_java = Pool::new(1, 1, certificates::start_cluster);
     let with_argo = Pool::new(1, 1, argo::start_cluster);
+
     let parts = [
         rotation::ALL,
         secrets::ALL,
@@ -81,11 +83,13 @@ fn main() -> ExitCode {
         certificates::ALL,
         argo::ALL,
     ];
+
     for case in parts.concat() {
         runner.add_case(case, |runner, needs, function| {
             if let Some(remedy) = needs.missing() {
                 return runner.add_ignored(case.name, remedy);
             }
+
             let pool = match needs {
                 Needs::ApiServer => return runner.add(case.name, api_servers, Access::Exclusive, function),
                 Needs::Cluster | Needs::OpenBao => with_nodes,
@@ -98,6 +102,7 @@ fn main() -> ExitCode {
             });
         });
     }
+
     comparison::add_cases(&mut runner);
     runner.run()
 }

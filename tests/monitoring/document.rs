@@ -46,6 +46,7 @@ fn render(descriptions: &[Description]) -> String {
     for one in descriptions {
         sections.entry(one.section).or_default().push(one);
     }
+
     for (section, metrics) in sections {
         write!(page, "\n## {}\n\n| metric | type and labels | meaning |\n|---|---|---|\n", title(section)).unwrap();
         let mut explained: Vec<Label> = Vec::new();
@@ -58,6 +59,7 @@ fn render(descriptions: &[Description]) -> String {
             explained.extend(one.labels);
         }
     }
+
     page
 }
 

@@ -65,6 +65,7 @@ fn each_alert_has_a_firing_and_a_silent_test() {
             kind.insert(text(expected, "alertname").to_owned());
         }
     }
+
     let alerts: BTreeSet<String> = rules().iter().map(|rule| text(rule, "alert").to_owned()).collect();
     assert_eq!(alerts, fires);
     assert_eq!(alerts, is_quiet);
@@ -78,6 +79,7 @@ fn each_alert_has_a_summary_and_a_runbook() {
         for words in ["summary", "description"] {
             assert!(text(annotations, words).ends_with('.'), "{alert}: {words} is no sentence");
         }
+
         assert!(
             !text(annotations, "summary").contains("{{"),
             "{alert}: a summary groups alerts, so it is always the same"
@@ -95,6 +97,7 @@ fn alerts_and_runbook_sections_match() {
     let rules = rules();
     // The order matches as well, so that both are easy to compare.
     assert_eq!(names, rules.iter().map(|rule| text(rule, "alert")).collect::<Vec<_>>());
+
     for section in sections {
         assert!(section.matches('.').count() >= 2, "a runbook says what the alert means, and what to do: {section}");
     }
@@ -113,6 +116,7 @@ fn alerts_dashboard_and_docs_use_existing_metrics() {
         let unknown: Vec<_> = used.iter().filter(|name| !name.ends_with('_') && !known(name)).collect();
         assert!(unknown.is_empty(), "{file} has {unknown:?}");
     }
+
     assert!(!names_in(&read(DASHBOARD)).is_empty() && !names_in(&read(RULES)).is_empty());
 }
 
@@ -128,20 +132,25 @@ fn status_and_alert_use_the_same_waiting_limit() {
 fn each_dashboard_panel_has_a_description() {
     let dashboard: Value = serde_yaml::from_str(&read(DASHBOARD)).unwrap();
     assert!(dashboard["id"].is_null(), "an id belongs to one Grafana");
+
     let panels = dashboard["panels"].as_sequence().unwrap();
     let shown: Vec<&Value> = panels.iter().filter(|panel| panel["type"] != "row").collect();
     assert!(shown.len() > 10);
+
     let ids: BTreeSet<u64> = panels.iter().map(|panel| panel["id"].as_u64().unwrap()).collect();
     assert_eq!(ids.len(), panels.len(), "each panel has an id of its own");
+
     let mut asked = Vec::new();
     for panel in shown {
         let title = text(panel, "title");
         assert!(!text(panel, "description").is_empty(), "{title}");
         assert_eq!(text(&panel["datasource"], "uid"), "${datasource}", "{title}");
+
         if panel["type"] == "timeseries" {
             // A single incident is one point between gaps, which a line would not show.
             assert_eq!(text(&panel["fieldConfig"]["defaults"]["custom"], "showPoints"), "auto", "{title}");
         }
+
         for target in panel["targets"].as_sequence().unwrap() {
             let expression = text(target, "expr");
             let narrowed = [r#"job=~"$job",namespace=~"$namespace""#, r#"job=~"$watcher""#]
@@ -151,6 +160,7 @@ fn each_dashboard_panel_has_a_description() {
             asked.push(in_an_hour(expression));
         }
     }
+
     // promtool checks rules but not single expressions.
     let rules =
         asked.iter().enumerate().map(|(n, expr)| serde_json::json!({ "record": format!("panel:{n}"), "expr": expr }));
@@ -158,6 +168,7 @@ fn each_dashboard_panel_has_a_description() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("rules.yaml");
     std::fs::write(&path, file.to_string()).unwrap();
+
     let (content, output) = promtool(&["check", "rules", path.to_str().unwrap()], b"");
     assert!(content, "{output}\n{asked:#?}");
 }
@@ -181,9 +192,11 @@ const DISCOVERY: &str = "    kubernetes_sd_configs:
 fn prometheus_accepts_the_documented_configuration() {
     let configuration = read("examples/prometheus.yml");
     assert!(configuration.contains(DISCOVERY), "{configuration}");
+
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("prometheus.yml");
     std::fs::write(&file, configuration.replace(DISCOVERY, "")).unwrap();
+
     let (content, output) = promtool(&["check", "config", "--syntax-only", file.to_str().unwrap()], b"");
     assert!(content, "{output}");
 }

@@ -38,6 +38,7 @@ pub(crate) fn promtool(arguments: &[&str], input: &[u8]) -> (bool, String) {
         .spawn()
         .unwrap_or_else(|error| panic!("promtool cannot be started ({error}); scripts/prerequisites installs it"));
     child.stdin.take().unwrap().write_all(input).unwrap();
+
     let output = child.wait_with_output().unwrap();
     let text = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).concat();
     (output.status.success(), text)

@@ -29,21 +29,26 @@ fn full_page(metrics: &Metrics) -> String {
     metrics.secret_id_requested(&role, Some(&VaultError::Sealed));
     metrics.pushed(&role, &Answer::incomplete("reset"));
     metrics.delivered(Duration::from_millis(20));
+
     for event in ["joined", "left", "failed", "reaped"] {
         metrics.gossip_changed(event, "10.0.0.7");
     }
+
     for used in TlsUse::ALL {
         metrics.certificate_expires(used, Some(Validity { not_before: 1_700_000_000, not_after: 1_800_000_000 }));
     }
+
     metrics.reports_changed(&[(("shop".into(), Some(role)), Counts { failing: 1, ..Counts::default() })].into(), 0);
     metrics.token_granted(3_600, 3_600);
     metrics.set_storage_space(Some(StorageSpace { used: 1, free: 1 }));
+
     let raft = RaftSample {
         cluster: "0123456789abcdef".into(),
         reachable: Some(3),
         most_behind: Some(0),
         ..RaftSample::default()
     };
+
     let other_secrets = [("10.0.0.7".to_owned(), 1)].into();
     String::from_utf8(metrics.encode(&Sample { raft: Some(raft), other_secrets, ..Sample::default() })).unwrap()
 }
@@ -55,6 +60,7 @@ fn promtool_accepts_all_but_the_go_versions_names() {
     for metric in metrics.descriptions() {
         assert!(page.contains(&format!("# TYPE {} {}\n", metric.name, metric.kind)), "{} is not on it", metric.name);
     }
+
     let (_, output) = promtool(&["check", "metrics"], page.as_bytes());
     let found: BTreeSet<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
     let excepted: Vec<String> = EXCEPTED.iter().map(|(name, lint)| format!("{name} {lint}")).collect();

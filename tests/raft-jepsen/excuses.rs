@@ -20,6 +20,7 @@ pub(crate) fn trials() -> Vec<Trial> {
         ("entries_after_a_lost_majority_are_durable", entries_after_a_lost_majority_are_durable),
         ("an_unrevoked_secret_id_needs_a_lost_entry", an_unrevoked_secret_id_needs_a_lost_entry),
     ];
+
     let trial = |(name, case): (&str, fn())| {
         Trial::test(format!("excuses::{name}"), move || {
             case();
@@ -75,6 +76,7 @@ fn a_wrong_acceptance_needs_another_push() {
     let after = |fault| violations(oracle::check, &[&served, &[fault, wanted("web")], &acknowledged()]);
     assert_eq!([AllStorageLost, ClockAhead { n: 1 }].map(after), [0, 0]);
     assert_eq!([MajorityLost { cluster: FIRST }, Fault("another".into())].map(after), [1, 1]);
+
     let role = RoleName::parse("web").expect("the tests use valid names");
     let first_is_for =
         |pod: &str| after(SecretIdWanted { n: 1, attempt: "first".into(), role: role.clone(), pod: pod.into() });
@@ -87,6 +89,7 @@ fn only_an_open_connection_is_a_proof() {
     let after = |events: &[EventKind]| violations(oracle::check, &[events, &[wanted(PROVEN_ROLE)]]);
     assert_eq!(after(&[connected(1, Some("pod"))]), 0);
     assert_eq!(after(&[connected(1, Some("pod")), Disconnected { connection: 1 }]), 1);
+
     for other in [connected(1, None), connected(1, Some("another")), connected(2, Some("pod"))] {
         assert_eq!(after(&[other]), 1);
     }
@@ -120,6 +123,7 @@ fn an_unrevoked_secret_id_needs_a_lost_entry() {
         let answered = Answered { n: 1, op: 1, reply: Some(reply), applied: true };
         [Proposed { n: 1, op: 1, command: Command::Issued(issued) }, answered]
     };
+
     let after = |later: &[EventKind]| {
         let secrets = vec![RemainingSecret { attempt: attempt(), obtainable: true }];
         let mut history = History { secrets, ..History::default() };
@@ -129,6 +133,7 @@ fn an_unrevoked_secret_id_needs_a_lost_entry() {
         oracle::check(&history).len()
     };
     assert_eq!([after(&[]), after(&[AllStorageLost])], [1, 0]);
+
     let proposed_again = |reply| after(&[&[AllStorageLost], &issued(reply)[..]].concat());
     assert_eq!([Reply::Done, Reply::Refused(Refused::Fenced)].map(proposed_again), [1, 0]);
 }

@@ -15,14 +15,18 @@ fn main() {
     let mut arguments: Vec<String> = std::env::args().collect();
     let replayed = simulation::take_seed(&mut arguments);
     let arguments = Arguments::from_iter(arguments);
+
     if let Some(seed) = replayed {
         simulation::replay(seed);
     }
+
     let mut trials = simulation::trials();
     trials.extend(store::trials());
     trials.extend(excuses::trials());
+
     if env!("CARGO_PKG_VERSION_PRE").ends_with("seeded") {
         trials.extend(seeded::trials());
     }
+
     libtest_mimic::run(&arguments, trials).exit();
 }

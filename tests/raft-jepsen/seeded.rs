@@ -28,12 +28,14 @@ fn is_caught(bug: &str, fault: &str) -> Result<(), Failed> {
             let output = Command::new(std::env::current_exe()?).args(&arguments).env("KV_BUG", bug).output();
             output.map(|output| output.status.success())
         };
+
         // A run that also fails without the bug proves nothing.
         if !passes(bug)? && passes("")? {
             println!("{bug} is caught by {}", arguments.join(" "));
             return Ok(());
         }
     }
+
     Err(format!("{bug} has survived").into())
 }
 

@@ -31,12 +31,15 @@ pub(crate) fn replay(seed: u64) -> ! {
     if let Ok(level) = std::env::var("KV_LOG") {
         tracing_subscriber::fmt().with_env_filter(level).without_time().init();
     }
+
     let (first, second) = (sim::run(seed), sim::run(seed));
     println!("{}", first.tail);
     println!("seed {seed}: {} ms simulated, trace {:016x}, again {:016x}", first.simulated, first.hash, second.hash);
+
     for problem in &first.problems {
         println!("PROBLEM: {problem}");
     }
+
     std::process::exit(i32::from(!first.problems.is_empty()));
 }
 
@@ -102,22 +105,27 @@ fn all_seeds(first: u64, seeds: u64) -> Result<(), Failed> {
         (first + share..first + seeds).step_by(threads as usize).for_each(|seed| tally.add(seed));
         tally
     };
+
     let mut tally = Tally::default();
     std::thread::scope(|scope| {
         let shares: Vec<_> = (0..threads).map(|number| scope.spawn(move || share(number))).collect();
         shares.into_iter().for_each(|share| tally.merge(share.join().unwrap_or_default()));
     });
+
     let took = began.elapsed().as_secs_f64();
     println!("{seeds} seeds, {} s simulated in {took:.1} s on {threads} threads", tally.simulated / 1_000);
     println!("{:#?}", tally.coverage);
+
     if let Some((_, first_failure)) = tally.failed.first_key_value() {
         let seeds: Vec<u64> = tally.failed.keys().copied().collect();
         return Err(Failed::from(format!("{} seeds failed: {seeds:?}\n{first_failure}", seeds.len())));
     }
+
     let missing: Vec<String> = sim::classes().into_iter().filter(|class| !tally.coverage.contains_key(class)).collect();
     // A few seeds cannot cover everything.
     if !missing.is_empty() && seeds >= SEEDS {
         return Err(Failed::from(format!("insufficient coverage, never exercised: {}", missing.join(", "))));
     }
+
     Ok(())
 }

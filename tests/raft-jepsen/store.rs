@@ -82,6 +82,7 @@ fn each_command_is_synced() -> Result<()> {
     runtime()?.block_on(async {
         let (engine, syncs) = RocksEngine::open_counted(folder.path())?;
         let store = Store::start(engine)?;
+
         let claimant = Claimant {
             fresh: NodeId(1),
             pod: Some(uid()),
@@ -89,6 +90,7 @@ fn each_command_is_synced() -> Result<()> {
             owner: "ns/service/".to_owned(),
             now: Timestamp(1),
         };
+
         let marker = marker::claim(&store, claimant.clone()).await?;
         let (service, handle, mut leaderships) = Service::new(Options {
             listen: ([127, 0, 0, 1], 0).into(),
@@ -108,9 +110,11 @@ fn each_command_is_synced() -> Result<()> {
             rollback_window: Duration::ZERO,
             random: RandomSource::system(),
         });
+
         let stop = CancellationToken::new();
         let runs = tokio::spawn(service.run(stop.clone()));
         let leadership = leaderships.recv().await.context("no leadership")?;
+
         // The marker, the vote, the first configuration, and the first entry of the term.
         let begun = syncs.count();
         let mut unsynced = if begun < 4 { vec![format!("{begun} syncs when it leads")] } else { Vec::new() };
@@ -122,6 +126,7 @@ fn each_command_is_synced() -> Result<()> {
                 unsynced.push(format!("command {n}"));
             }
         }
+
         stop.cancel();
         drop(runs.await);
         store.close().await;
@@ -155,6 +160,7 @@ fn committed_survives() -> Result<()> {
             for index in 1..=writes {
                 let mut batch = Batch::default();
                 batch.put(Family::Log, keys::log(index), vec![7; 200]);
+
                 if rng.chance(30) {
                     store.commit(batch).await?;
                     (committed, synced) = (index, length(&wal(folder.path())?)?);
@@ -162,17 +168,21 @@ fn committed_survives() -> Result<()> {
                     store.write(batch).await?;
                 }
             }
+
             // The page cache still has everything. What a power failure would lose is cut off below.
             for file in fs::read_dir(folder.path())?.flatten() {
                 fs::copy(file.path(), copy.path().join(file.file_name()))?;
             }
+
             store.close().await;
             anyhow::Ok((committed, synced))
         })?;
+
         let log = wal(copy.path())?;
         let kept = rng.between(synced.min(length(&log)?), length(&log)?);
         let file = fs::OpenOptions::new().write(true).open(&log)?;
         file.set_len(kept)?;
+
         let engine = RocksEngine::open(copy.path())?;
         let store = Store::inline(engine);
         let found = store.scan(Family::Log, keys::all(), usize::MAX)?;
@@ -184,5 +194,6 @@ fn committed_survives() -> Result<()> {
             "seed {seed}: {committed} of {writes} were committed, and there are {found:?}"
         );
     }
+
     Ok(())
 }

@@ -32,6 +32,7 @@ async fn main() -> Result<()> {
     let socket = std::env::var("DOCKER_HOST").context(usage)?;
     let socket = socket.strip_prefix("unix://").context(usage)?;
     relay::start(Path::new(socket), Path::new(&engine), &version)?;
+
     // Also works for a digest: testcontainers joins both parts with a colon again.
     let (name, tag) = image.rsplit_once(':').context("the image has neither tag nor digest")?;
     // No port is published: pods and the suite use the container's address.
@@ -50,6 +51,7 @@ async fn main() -> Result<()> {
             format!("-dev-root-token-id={ROOT_TOKEN}"),
             format!("-dev-listen-address=0.0.0.0:{PORT}"),
         ]);
+
     let container = vault.start().await.context("cannot start Vault's container")?;
     let address = container.get_bridge_ip_address().await.context("Vault's container has no address")?;
     println!("http://{address}:{PORT} {ROOT_TOKEN}");

@@ -19,6 +19,7 @@ pub(crate) fn start(socket: &Path, engine: &Path, version: &str) -> Result<()> {
     let spoken = format!("/v{version}/");
     // The same length, so that content stays in place.
     ensure!(spoken.len() == ASKED.len(), "an engine with the API version {version:?} is not known here");
+
     let listener = UnixListener::bind(socket).with_context(|| format!("cannot listen on {}", socket.display()))?;
     let engine = engine.to_owned();
     tokio::spawn(async move {
@@ -30,6 +31,7 @@ pub(crate) fn start(socket: &Path, engine: &Path, version: &str) -> Result<()> {
             tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
         }
     });
+
     Ok(())
 }
 
@@ -44,6 +46,7 @@ async fn rewrite(
         if read == 0 {
             return to.shutdown().await;
         }
+
         let bytes = &mut chunk[..read];
         // The path is the second word of the first line.
         if let Some(at) = bytes.iter().position(|byte| *byte == b' ').map(|space| space + 1)
@@ -51,6 +54,7 @@ async fn rewrite(
         {
             bytes[at..at + ASKED.len()].copy_from_slice(spoken.as_bytes());
         }
+
         to.write_all(bytes).await?;
     }
 }

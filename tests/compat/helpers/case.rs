@@ -46,6 +46,7 @@ pub(crate) fn check_coverage(covered: &BTreeSet<(&str, &str)>) -> Result<()> {
         let is_known = vectors::FILES.iter().any(|(file, _)| name == **file);
         ensure!(is_known, "{} is in no list of tests/compat/helpers/vectors.rs", name.display());
     }
+
     let all = vectors::FILES.iter().flat_map(|(file, _)| vectors::sections(file));
     let left: Vec<_> = all.filter(|s| !covered.contains(&(s.file, s.title))).map(|s| (s.file, s.title)).collect();
     ensure!(left.is_empty(), "sections without a case: {left:#?}");

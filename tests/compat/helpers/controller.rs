@@ -81,6 +81,7 @@ impl Controller {
             directory.path().join("kubernetes-vault.yml"),
             settings.yaml(ip, &directory.path().join("raft")),
         )?;
+
         let environment = [("KUBECONFIG", settings.kubeconfig.to_str().unwrap_or_default())];
         let local = LocalController {
             process: program(arguments, &environment, directory.path())?,

@@ -55,6 +55,7 @@ pub(crate) async fn exchange(to: SocketAddr, versions: Versions, request: &str) 
     timeout(LIMIT, async {
         let mut stream = tls::connect(to, versions).await.context("no TLS connection")?;
         stream.write_all(request.as_bytes()).await?;
+
         let mut bytes = Vec::new();
         loop {
             if let Some(reply) = complete(&bytes, is_head)? {

@@ -51,6 +51,7 @@ impl GoInit {
         let listener = TcpListener::bind((ip, PORT)).await.with_context(|| format!("cannot listen on {ip}"))?;
         let acceptor = tls::self_signed(ip, versions)?;
         let (sender, received) = mpsc::channel(PUSHES);
+
         let posts = Arc::new(AtomicUsize::new(0));
         let handler = Handler { status, sender, posts: posts.clone() };
         let task = tokio::spawn(async move {
@@ -87,6 +88,7 @@ impl Handler {
             let (_, connection) = stream.get_ref();
             (connection.server_name().map(str::to_owned), connection.alpn_protocol().map(<[u8]>::to_vec))
         };
+
         let mut bytes = Vec::new();
         let (head, body) = loop {
             if let Some(message) = complete(&bytes)? {
@@ -96,15 +98,18 @@ impl Handler {
                 return Ok(());
             }
         };
+
         if self.posts.fetch_add(1, Ordering::SeqCst) > 0 && self.status.starts_with("200") {
             // Go's handler waits for a reader that never comes.
             let _ = self.sender.send(Received { head, body, server_name, alpn }).await;
             return std::future::pending().await;
         }
+
         let answer =
             format!("HTTP/1.1 {}\r\nDate: Mon, 23 Nov 2026 13:58:04 GMT\r\nContent-Length: 0\r\n\r\n", self.status);
         stream.write_all(answer.as_bytes()).await?;
         stream.flush().await?;
+
         let _ = self.sender.send(Received { head, body, server_name, alpn }).await;
         // Go keeps the connection open for another request.
         let _ = stream.read_buf(&mut bytes).await;

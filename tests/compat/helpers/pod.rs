@@ -33,8 +33,10 @@ impl Pod {
         let number = world.next_number();
         let [high, low] = number.to_be_bytes();
         let ip = Ipv4Addr::new(10, 78, high, low);
+
         let namespace = format!("compat{number}");
         run("ip", &["netns", "add", &namespace]).await?;
+
         let batch = format!(
             "ip link add c{number} type veth peer name eth0 netns {namespace} && \
              ip link set c{number} up && \
@@ -65,6 +67,7 @@ impl Pod {
             .env("VAULT_ROLE_ID", &self.role_id)
             .env("CREDENTIALS_PATH", self.directory.path())
             .envs(environment.iter().copied());
+
         Process::start(command)
     }
 
@@ -90,6 +93,7 @@ impl Pod {
             let mode = if is_file { entry.metadata()?.permissions().mode() & 0o7777 } else { 0 };
             found.push(CredentialFile { name: entry.file_name().to_string_lossy().into_owned(), mode });
         }
+
         found.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(found)
     }

@@ -38,6 +38,7 @@ pub(crate) async fn deliver(world: &World, namespace: &str, versions: Versions) 
     let simulated = SimulatedPod::create(world, namespace, ROLE).await?;
     let mut init = GoInit::listen(simulated.ip, versions).await?;
     simulated.runs(world, "containerd://1", 0).await?;
+
     let received = init.pushed().await?;
     drop(init);
     simulated.ended(world, "containerd://1", 0).await?;

@@ -51,6 +51,7 @@ impl TlsProxy {
         let acceptor = TlsAcceptor::from(Arc::new(server(certificate, key, BOTH)?));
         let listener = TcpListener::bind((ip, 0)).await?;
         let address = format!("https://{}", listener.local_addr()?);
+
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = acceptor.clone();
@@ -62,6 +63,7 @@ impl TlsProxy {
                 });
             }
         });
+
         Ok(Self { address, ca: ca.to_owned() })
     }
 }

@@ -85,6 +85,7 @@ pub(crate) fn shape(json: &str) -> String {
     static VALUE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#":("(?:[^"\\]|\\.)*"|-?[0-9]+|true|false)"#).expect("this is a regular expression")
     });
+
     let kind = |captures: &regex::Captures<'_>| match captures[1].as_bytes()[0] {
         b'"' => ":STRING",
         b't' | b'f' => ":BOOLEAN",

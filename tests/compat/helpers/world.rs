@@ -29,10 +29,13 @@ pub(crate) struct World {
 async fn front(vault: &Vault, listener: SocketAddr) -> Result<TlsProxy> {
     let ip = IpAddr::V4(BRIDGE_IP);
     vault.write(&format!("sys/mounts/{PKI}"), &json!({"type": "pki"})).await?;
+
     let root = json!({"common_name": "compat", "key_type": "ec", "key_bits": 256});
     vault.write(&format!("{PKI}/root/generate/internal"), &root).await?;
+
     let role = json!({"allow_any_name": true, "enforce_hostnames": false, "key_type": "ec", "key_bits": 256});
     vault.write(&format!("{PKI}/roles/vault"), &role).await?;
+
     let request =
         json!({"common_name": "vault", "ip_sans": ip.to_string(), "ttl": "24h", "private_key_format": "pkcs8"});
     let issued = vault.write(&format!("{PKI}/issue/vault"), &request).await?;
@@ -52,6 +55,7 @@ impl World {
         let bed = Testbed::builder().nodes(0).start().await?;
         let vault = bed.vault()?;
         let role_id = vault.set_up_app(ROLE).await?;
+
         let token = vault.create_controller_token(ControllerPolicy::Minimal, &TokenRole::default()).await?;
         let address = vault.address().to_owned();
         let listener = address.strip_prefix("http://").context("Vault serves TLS itself")?.parse()?;
@@ -83,6 +87,7 @@ impl World {
         let answer: Value = request.send().await?.error_for_status()?.json().await?;
         let info = &answer["wrap_info"];
         let text = |key: &str| Some(info[key].as_str()?.to_owned());
+
         Ok(Wrapped {
             token: text("token").context("no token")?,
             creation_time: text("creation_time").context("no creation_time")?,

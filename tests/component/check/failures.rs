@@ -47,6 +47,7 @@ async fn check_names_each_invalid_configuration_key(suite: &Suite) -> Result<()>
         found(&printed, 2, "error", &words).with_context(|| name.to_owned())?;
         ensure!(!printed.text.contains("canary"), "{name}: a value was printed: {}", printed.text);
     }
+
     let directory = Checked { config: suite.bed.directory().to_owned(), kubeconfig: suite.bed.kubeconfig() };
     found(&directory.run().await?, 2, "error", &["cannot read the configuration file", "directory", "--config"])
 }
@@ -56,10 +57,13 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
     let fixed = json!({"policies": ["default"], "renewable": false, "ttl": "1h"});
     let roleless = json!({"policies": ["default"], "period": "1h"});
     let capped = json!({"period": "1h", "explicit_max_ttl": "2h", "renewable": true});
+
     let revoked = suite.token(ControllerPolicy::Full).await?;
     vault.write("auth/token/revoke", &json!({"token": revoked})).await?;
+
     let hidden = suite.name("hidden");
     vault.write(&format!("auth/token/roles/{hidden}"), &json!({"period": "1h", "renewable": true})).await?;
+
     let hidden = format!("auth/token/create/{hidden}");
     for (token, words) in [
         (suite.create_token("auth/token/create", fixed).await?, ["it is not renewable", "renewable=true"]),
@@ -73,6 +77,7 @@ async fn check_explains_each_unsuitable_token(suite: &Suite) -> Result<()> {
         found(&printed, 1, "error", &words)?;
         ensure!(!printed.text.contains(&token), "the token was printed");
     }
+
     Ok(())
 }
 
@@ -81,6 +86,7 @@ async fn check_distinguishes_each_vault_error(suite: &Suite) -> Result<()> {
     let other = FaultProxy::start(suite).await?;
     let to = |path: &str| vec![("Location", format!("{}/v1/{path}", other.url()))];
     let host = format!("redirects to another host ({})", other.url());
+
     let answer = |status, head, body| Fault::Answer(status, head, body);
     let own_error = r#"{"errors":["internal error"]}"#;
     let lookup = "auth/token/lookup-self";
@@ -105,15 +111,18 @@ async fn check_distinguishes_each_vault_error(suite: &Suite) -> Result<()> {
         // Takes ten seconds, the limit of a request.
         (vec![(lookup, Fault::Hang)], vec!["did not answer in time", "overloaded"]),
     ];
+
     for (faults, words) in rows {
         let proxy = FaultProxy::start(suite).await?;
         for (path, fault) in faults {
             proxy.inject(path, fault, usize::MAX);
         }
+
         let printed = Checked::with(suite, "default", &token, &proxy.url(), "")?.run().await?;
         found(&printed, 1, "error", &words)?;
         ensure!(printed.findings("error")?.len() == 1, "more than the cause: {}", printed.text);
     }
+
     ensure!(other.seen("").is_empty(), "another host was asked");
     Ok(())
 }
@@ -124,6 +133,7 @@ async fn serving_from(suite: &Suite, years: std::ops::Range<i32>) -> Result<(Fau
     let (mut leaf, key) = (CertificateParams::new(vec![ip.to_string()])?, KeyPair::generate()?);
     leaf.not_before = date_time_ymd(years.start, 1, 1);
     leaf.not_after = date_time_ymd(years.end, 1, 1);
+
     let leaf = leaf.signed_by(&key, &ca)?.der().clone();
     let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
     let tls = rustls::ServerConfig::builder_with_provider(testbed::tls_provider().into())
@@ -144,6 +154,7 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
     let (early, trusts_early) = serving_from(suite, 4000..4001).await?;
     let clear = FaultProxy::start(suite).await?;
     let answers = Receiver::start(suite.address(), &[Reaction::PlainHttp]).await?;
+
     let vault = suite.vault()?.address();
     let (none, right_ca) = (String::new(), trusting(suite, &suite.vault()?.ca().context("no TLS")?)?);
     let namesake = trusting(suite, &new_ca("testbed-vault")?.pem())?;
@@ -165,6 +176,7 @@ async fn check_explains_each_rejected_certificate(suite: &Suite) -> Result<()> {
         found(&printed, 1, "error", &words)?;
         ensure!(printed.findings("error")?.len() == 1, "more than the cause: {}", printed.text);
     }
+
     Ok(())
 }
 
@@ -177,6 +189,7 @@ async fn check_finds_invalid_certificates_of_the_controller(suite: &Suite) -> Re
     let write = |name: &str, text: &str| suite.file(name, text).map(|file| file.display().to_string());
     let (certificate, key) = (write("metrics.crt", &certificate)?, write("metrics.key", &key.serialize_pem())?);
     let another = write("another.key", &KeyPair::generate()?.serialize_pem())?;
+
     let with = async |tls: String| -> Result<Printed> {
         let checked = Checked::new(suite, &namespace, &token)?;
         checked.add_section(&format!("prometheus: {{tls: {{{tls}}}}}\n"))?;
@@ -184,11 +197,14 @@ async fn check_finds_invalid_certificates_of_the_controller(suite: &Suite) -> Re
     };
     let sound = with(format!("certFile: {certificate}, certKey: {key}")).await?;
     ensure!(sound.code == Some(0) && sound.findings("error")?.is_empty(), "{}", sound.text);
+
     let mismatched = with(format!("certFile: {certificate}, certKey: {another}")).await?;
     found(&mismatched, 2, "error", &["prometheus.tls.certKey", "not the key"])?;
     ensure!(!mismatched.findings("ok")?.join("\n").contains("can be used"), "{}", mismatched.text);
+
     let gone = with(format!("certFile: {certificate}, certKey: {key}, caCert: /nowhere/ca.pem")).await?;
     found(&gone, 2, "error", &["prometheus.tls.caCert", "/nowhere/ca.pem"])?;
+
     let unmounted = with("vaultCertBackend: no-such-pki, vaultCertRole: metrics".to_owned()).await?;
     found(&unmounted, 1, "error", &["prometheus.tls.vaultCertBackend", "\"no-such-pki\"", "enable it"])
 }

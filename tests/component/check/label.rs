@@ -38,16 +38,20 @@ async fn install(suite: &Suite, namespace: &str, kind: &str) -> Result<()> {
     let version = suite.bed.control_plane().mutating_policy_version();
     let mut manifests = program()?;
     manifests.args(["manifests", "quick-start", "-n", namespace, "--watch-namespace", namespace]);
+
     let output = manifests.args(["--injection", "--injection-api-version", version]).output().await?;
     ensure!(output.status.success(), "manifests: {}", String::from_utf8_lossy(&output.stderr));
+
     let all = serde_yaml::Deserializer::from_slice(&output.stdout).map(Value::deserialize);
     let mut objects = all.collect::<Result<Vec<_>, _>>()?;
     objects.retain(|object| object["kind"].as_str().is_some_and(|its| its.starts_with(kind)));
+
     // The other cases share this cluster.
     for binding in objects.iter_mut().filter(|object| object["spec"]["policyName"].is_string()) {
         let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": namespace}});
         binding["spec"]["matchResources"] = json!({"namespaceSelector": selector});
     }
+
     suite.apply(objects.into()).await
 }
 
@@ -129,12 +133,15 @@ async fn check_and_explain_name_pods_without_the_policy(suite: &Suite) -> Result
     let (namespace, controller) = Controller::in_new_namespace(suite, "no-policy").await?;
     // The service account exists once a first pod could be created.
     create(suite, &FakePod::plain(&namespace, "first")).await?;
+
     let options = json!({"pod.boostport.com/vault-keep": "true", "pod.boostport.com/vault-secret-files": "a=b/c#d"});
     create_pod(suite, &namespace, "old", json!({"labels": {LABEL: "web"}, "annotations": options})).await?;
     create_pod(suite, &namespace, "unlabelled", json!({})).await?;
+
     // The controller handles pods in order, so after this Event it has seen the others.
     let last = Pod::of(suite, FakePod::asking_for(&namespace, "last", "../x"), "").await?;
     last.event(suite, "SecretIdNotDelivered").await?;
+
     let old = format!("{namespace}/old");
     let log = controller.log();
     let mut about_old = log.lines().filter(|line| line.contains(&old));
@@ -148,6 +155,7 @@ async fn check_and_explain_name_pods_without_the_policy(suite: &Suite) -> Result
 async fn the_controller_reports_pods_without_the_policy(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "synced-first").await?;
     create(suite, &FakePod::plain(&namespace, "unlabelled")).await?;
+
     let labelled = async |name: &str| {
         create_pod(suite, &namespace, name, json!({"labels": {LABEL: "web"}})).await?;
         let fake = FakePod::plain(&namespace, name);
@@ -155,8 +163,10 @@ async fn the_controller_reports_pods_without_the_policy(suite: &Suite) -> Result
     };
     let older = labelled("older").await?;
     let controller = Controller::start(suite, &namespace).await?;
+
     let note = older.event(suite, "PodNotInjected").await?;
     ensure!(note.contains("check --injection"), "{note}");
+
     controller.wait_for_log(&format!("{namespace}/older")).await?;
     let counts = async |expected: f64| {
         let is_right = || async {
@@ -165,6 +175,7 @@ async fn the_controller_reports_pods_without_the_policy(suite: &Suite) -> Result
         };
         poll_until("the number of pods without the init container", LIMIT, is_right).await
     };
+
     labelled("newer").await?.event(suite, "PodNotInjected").await?;
     counts(2.0).await?;
     suite.bed.kubectl(&["delete", "pods", "--all", "--force", "-n", &namespace]).await?;
@@ -197,13 +208,16 @@ async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()>
     if !has_mutating_policies(suite) {
         return Ok(());
     }
+
     let (namespace, controller) = Controller::in_new_namespace(suite, "changed").await?;
     install(suite, &namespace, "MutatingAdmissionPolicy").await?;
     check_alone(suite, &namespace, 0, &["the mutating policy changes"]).await?;
+
     let role = format!("{namespace}.web");
     suite.vault()?.create_approle("approle", &role, &["default"]).await?;
     create_pod(suite, &namespace, "web", json!({"labels": {LABEL: role}})).await?;
     let name = format!("{namespace}/web");
+
     let set_waiting = async |list: &str, container: &str, message: &str| {
         let state = json!({"waiting": {"reason": "CreateContainerConfigError", "message": message}});
         let status =
@@ -214,8 +228,10 @@ async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()>
             .kubectl(&["patch", "pod/web", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &patch])
             .await
     };
+
     set_waiting("initContainerStatuses", "vault-init", "configmap \"kubernetes-vault-role-ids\" not found").await?;
     explained(&controller, &name, "roleIdMissing", 1, &["kubernetes-vault-role-ids", &role]).await?;
+
     let script = format!("add-application.sh --apply {namespace} web");
     controller.run(&["explain", "pod", &name, "--output=json"]).await?.says(1, &[&script])?;
 

@@ -48,9 +48,11 @@ async fn check_finds_a_missing_service_and_annotation(suite: &Suite) -> Result<(
     let env = json!([{"name": "VAULT_ROLE_ID", "value": "x"}]);
     let change = json!({"/metadata/annotations": {}, "/spec/initContainers/0/env": env});
     custom_pod(suite, &namespace, "bare", &change, &init_running(suite.address(), 0)).await?;
+
     let checked = Checked::watching(suite, &namespace).await?;
     let config = std::fs::read_to_string(&checked.config)?;
     std::fs::write(&checked.config, config.replace("service: kubernetes", "service: kubernets"))?;
+
     let printed = checked.run().await?;
     found(&printed, 0, "warning", &["no service default/kubernets", "correct kubernetes.service"])?;
     found(&printed, 0, "warning", &["these pods get no secret_id", &format!("{namespace}/bare"), "annotate"])
@@ -73,6 +75,7 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
         create(suite, &FakePod::asking_for(namespace, name, role)).await?;
         wrong.push((name.to_owned(), words));
     }
+
     let names = |container: &str| json!({"/metadata/annotations": annotations("odd", container)});
     let one = |annotation: &str| json!({"/metadata/annotations": {annotation: "init"}});
     let never = json!({"/spec/restartPolicy": "Never"});
@@ -87,6 +90,7 @@ async fn wrong_pods(suite: &Suite, namespace: &str) -> Result<Vec<(String, &'sta
         custom_pod(suite, namespace, name, &change, status).await?;
         wrong.push((name.to_owned(), words));
     }
+
     Ok(wrong)
 }
 
@@ -99,9 +103,11 @@ async fn check_and_explain_name_each_wrong_annotation(suite: &Suite) -> Result<(
         // Exit code 0: the controller serves all other pods.
         found(&printed, 0, "warning", &[&format!("{namespace}/{name} gets no token"), words, "correct the pod"])?;
     }
+
     for (name, words) in &wrong {
         explained(&controller, &format!("{namespace}/{name}"), "podRefused", 1, &[words]).await?;
     }
+
     Ok(())
 }
 
@@ -113,12 +119,14 @@ async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
     ] {
         let mut checked = Checked::new(suite, "default", &token)?;
         checked.kubeconfig = kubeconfig(suite, server, "no-rights")?;
+
         let printed = checked.run().await?;
         found(&printed, 1, "error", &words)?;
         // The consequence is a warning, not a second error.
         found(&printed, 1, "warning", &["the AppRoles that pods request are unknown"])?;
         ensure!(printed.findings("error")?.len() == 1, "{}", printed.text);
     }
+
     Ok(())
 }
 
@@ -126,10 +134,12 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     let namespace = namespace(suite, "garbled").await?;
     let proxy = ApiProxy::start(suite, Some((r#""hostNetwork":true"#, r#""hostNetwork":"no""#))).await?;
     undecodable_pod(suite, &namespace, "garbled").await?;
+
     let name = format!("{namespace}/garbled");
     let mut checked = Checked::watching(suite, &namespace).await?;
     checked.kubeconfig = proxy.kubeconfig();
     found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod shows why"])?;
+
     let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"]).await
 }

@@ -30,9 +30,11 @@ async fn each(suite: &Suite, stem: &str, rows: &[Row]) -> Result<()> {
         }
         pod.run(suite).await?;
     }
+
     for (name, _, kind, code, words) in rows {
         explained(&controller, &format!("{namespace}/{name}"), kind, *code, words).await?;
     }
+
     Ok(())
 }
 
@@ -82,8 +84,10 @@ async fn explain_covers_each_end_of_an_init_container(suite: &Suite) -> Result<(
     let receiver = answering.run_with(suite, &[Reaction::Closes]).await?;
     receiver.wait_for(1).await?;
     answering.exit(suite, 1, "").await?;
+
     let name = format!("{namespace}/answering");
     explained(&controller, &name, "initContainerFailed", 1, &["failed with exit code 1"]).await?;
+
     for (code, words) in [
         (2, "exit code 2: its environment variables are invalid"),
         (3, "exit code 3: it received no usable push within its TIMEOUT"),
@@ -100,5 +104,6 @@ async fn explain_covers_each_end_of_an_init_container(suite: &Suite) -> Result<(
         let found = explained(&controller, &name, "initContainerFailed", 1, &[words]).await;
         found.with_context(|| format!("exit code {code}"))?;
     }
+
     Ok(())
 }

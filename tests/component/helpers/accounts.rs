@@ -19,6 +19,7 @@ async fn limited_kubeconfig(suite: &Suite, namespace: &str, rules: Value) -> Res
          "subjects": [{"kind": "ServiceAccount", "name": "limited", "namespace": namespace}]},
     ]);
     suite.apply(objects).await?;
+
     let token = suite.bed.kubectl(&["create", "token", "limited", "-n", namespace]).await?;
     kubeconfig(suite, &suite.bed.control_plane().url(), &token)
 }

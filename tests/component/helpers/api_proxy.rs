@@ -45,6 +45,7 @@ impl ApiProxy {
         let plane = suite.bed.control_plane();
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(plane.ca().as_bytes())?)?;
+
         let tls = rustls::ClientConfig::builder_with_provider(testbed::tls_provider().into())
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
@@ -52,6 +53,7 @@ impl ApiProxy {
         let port = plane.url().rsplit(':').next().context("no port")?.parse()?;
         let listener = TcpListener::bind(SocketAddr::new(suite.address(), 6443)).await?;
         let address = listener.local_addr()?;
+
         let (end_watches, ends_watches) = watch::channel(false);
         let watches = Arc::new(AtomicUsize::new(0));
         let route = Route {
@@ -61,12 +63,14 @@ impl ApiProxy {
             end_watches: ends_watches,
             watches: watches.clone(),
         };
+
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // Broken connections are expected here.
                 tokio::spawn(route.clone().pass(stream));
             }
         });
+
         let kubeconfig = admin_kubeconfig(suite, address).await?;
         Ok(Self { kubeconfig, end_watches, watches, _task: AbortOnDropHandle::new(task) })
     }
@@ -96,8 +100,10 @@ async fn admin_kubeconfig(suite: &Suite, address: SocketAddr) -> Result<PathBuf>
     let name = suite.name("proxied");
     let bed = &suite.bed;
     bed.kubectl(&["create", "serviceaccount", &name, "-n", "default"]).await?;
+
     let (role, account) = ("--clusterrole=cluster-admin", format!("--serviceaccount=default:{name}"));
     bed.kubectl(&["create", "clusterrolebinding", &name, role, &account]).await?;
+
     let token = bed.kubectl(&["create", "token", &name, "-n", "default"]).await?;
     kubeconfig(suite, &format!("http://{address}"), &token)
 }
@@ -109,6 +115,7 @@ impl Route {
         let (from_client, to_client) = split(inner);
         let (from_server, to_server) = split(outer);
         let (asked, is_watch) = watch::channel(false);
+
         let mut end_watches = self.end_watches.clone();
         let broken = end_watches.wait_for(|on| *on);
         let watched = is_watch.clone();
@@ -119,6 +126,7 @@ impl Route {
             }
             std::future::pending::<()>().await;
         };
+
         tokio::select! {
             done = self.clone().requests(from_client, to_server, asked) => done,
             done = self.answers(from_server, to_client, is_watch) => done,
@@ -138,12 +146,14 @@ impl Route {
             if read == 0 {
                 return Ok(());
             }
+
             // A request's first line arrives in one piece.
             let request = String::from_utf8_lossy(&buffer[..read]);
             if request.contains("watch=") {
                 self.watches.fetch_add(usize::from(!request.contains("vault-approle")), Ordering::Relaxed);
                 asked.send_replace(true);
             }
+
             to.write_all(&buffer[..read]).await?;
             to.flush().await?;
         }
@@ -164,6 +174,7 @@ impl Route {
             if let Some((word, other)) = self.replacement {
                 replace(&mut buffer[..read], word.as_bytes(), other.as_bytes());
             }
+
             to.write_all(&buffer[..read]).await?;
             if *is_watch.borrow() && *self.end_watches.borrow() {
                 return Ok(());

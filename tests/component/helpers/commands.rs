@@ -96,6 +96,7 @@ pub(crate) fn found(printed: &Printed, code: i32, level: &str, words: &[&str]) -
         let one = !cause.is_empty() && !cause.ends_with('.') && !cause.contains(". ") && !cause.contains('\n');
         ensure!(one, "not one sentence: {cause:?}");
     }
+
     let findings = printed.findings(level)?;
     let matches_words = findings.iter().any(|finding| words.iter().all(|word| finding.contains(word)));
     ensure!(
@@ -120,15 +121,19 @@ pub(crate) async fn explained(controller: &Controller, pod: &str, kind: &str, co
             last.replace(printed.text);
             return Ok(None);
         }
+
         let conclusion = json["conclusion"].as_str().context("no conclusion")?;
         let sentence = conclusion.strip_suffix('.').context("no sentence")?;
         ensure!(!sentence.ends_with('.') && !sentence.contains(". "), "more than a sentence: {conclusion}");
+
         let is_it = json["kind"] == kind && words.iter().all(|word| conclusion.contains(word));
         *last.borrow_mut() = conclusion.to_owned();
         Ok(is_it.then_some(printed))
     });
+
     let printed = found.await.with_context(|| format!("{what} {words:?}; last: {}", last.borrow()))?;
     ensure!(printed.code == Some(code), "{pod}: exit code {:?}: {}", printed.code, printed.text);
+
     let text = controller.run(&["explain", "pod", pod]).await?;
     ensure!(text.text.lines().next().is_some_and(|first| first.contains(pod)), "{}", text.text);
     Ok(())

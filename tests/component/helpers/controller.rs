@@ -84,6 +84,7 @@ impl Controller {
             Some(token) => token,
             None => suite.token(settings.policy).await?,
         };
+
         let (name, address) = (suite.name("controller"), suite.address());
         let directory = suite.bed.directory();
         let config = directory.join(format!("{name}.yml"));
@@ -92,6 +93,7 @@ impl Controller {
             Some(_) => settings.vault_lines,
             None => format!("  tls:\n    caCert: {}\n{}", suite.ca_file().display(), settings.vault_lines),
         };
+
         let vault = settings.vault.as_deref().unwrap_or(suite.vault()?.address());
         let text = format!(
             "raftDir: {}\nvault:\n  addr: {vault}\n  token: {token}\n  wrappingTTL: {}\n{tls}\
@@ -103,14 +105,17 @@ impl Controller {
             settings.sections
         );
         std::fs::write(&config, text)?;
+
         let mut command = program()?;
         command
             .arg(format!("--config={}", config.display()))
             .args(settings.arguments)
             .env("KUBECONFIG", settings.kubeconfig.unwrap_or_else(|| suite.bed.kubeconfig()))
             .env("HOSTNAME", &name);
+
         let process = Process::start(command)?;
         LOGS.with_borrow_mut(|logs| logs.push((name, process.output.clone())));
+
         // Without a pool, so that no request uses a connection from before a crash.
         let http = Client::builder().no_proxy().tls_certs_only([]).pool_max_idle_per_host(0);
         let local = LocalController {
@@ -189,6 +194,7 @@ impl Controller {
                 }
             }
         }
+
         Ok(files)
     }
 

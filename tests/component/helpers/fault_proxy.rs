@@ -66,12 +66,14 @@ impl FaultProxy {
         let vault = suite.vault()?;
         let ca = Certificate::from_pem(vault.ca().context("Vault serves no TLS")?.as_bytes())?;
         let http = Client::builder().no_proxy().tls_certs_only([ca]).build()?;
+
         let upstream = vault.address().to_owned();
         let listener = TcpListener::bind(SocketAddr::new(ip, 8200)).await?;
         let address = listener.local_addr()?;
         let script = Arc::new(Mutex::new(Script::default()));
         let shared = script.clone();
         let scheme = if tls.is_some() { "https" } else { "http" };
+
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let (shared, http, upstream, tls) = (shared.clone(), http.clone(), upstream.clone(), tls.clone());
@@ -149,6 +151,7 @@ async fn serve(stream: impl Connection, script: Arc<Mutex<Script>>, http: Client
         script.seen.push(Seen { path: request.path.clone(), body });
         script.take(&request.path)
     };
+
     match &fault {
         Some(Fault::Hang) => return std::future::pending().await,
         Some(Fault::Reset) => {
@@ -161,12 +164,14 @@ async fn serve(stream: impl Connection, script: Arc<Mutex<Script>>, http: Client
         }
         Some(Fault::Truncate | Fault::LoseAnswer) | None => {}
     }
+
     let mut forwarded = http.request(request.method, format!("{upstream}{}", request.path)).body(request.body);
     for (name, value) in &request.headers {
         if name.starts_with("x-vault") || name == "content-type" {
             forwarded = forwarded.header(name, value);
         }
     }
+
     let answer = forwarded.send().await?;
     let status = answer.status().as_u16();
     let body = answer.bytes().await?;

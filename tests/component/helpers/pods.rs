@@ -96,6 +96,7 @@ impl Pod {
 pub(crate) async fn namespace(suite: &Suite, stem: &str) -> Result<String> {
     let name = suite.name(stem);
     fake_pods::create_namespace(&suite.bed.client(), &name).await?;
+
     // After outages of the API server, the controller manager can take a minute to create this account.
     let account: ServiceAccount = serde_json::from_value(json!({"metadata": {"name": "default"}}))?;
     match Api::namespaced(suite.bed.client(), &name).create(&PostParams::default(), &account).await {
@@ -135,12 +136,15 @@ pub(crate) async fn custom_pod(
             "initContainers": [container("init")], "containers": [container("app")],
         },
     });
+
     for (pointer, value) in change.as_object().context("no object")? {
         let (parent, key) = pointer.rsplit_once('/').context("not a JSON pointer")?;
         object.pointer_mut(parent).with_context(|| format!("no {parent}"))?[key] = value.clone();
     }
+
     let api: Api<ApiPod> = Api::namespaced(suite.bed.client(), namespace);
     api.create(&PostParams::default(), &serde_json::from_value(object)?).await?;
+
     let status = Patch::Merge(json!({"status": status}));
     api.patch_status(name, &PatchParams::default(), &status).await?;
     Ok(Pod { fake, role: role.to_owned(), ip: suite.address(), id: "containerd://odd".to_owned() })
@@ -170,11 +174,13 @@ pub(crate) fn init_failed() -> Value {
 pub(crate) async fn undecodable_pod(suite: &Suite, namespace: &str, name: &str) -> Result<()> {
     // The service account exists once another pod could be created.
     create(suite, &FakePod::plain(namespace, &format!("before-{name}"))).await?;
+
     let pod = serde_json::from_value(json!({
         "metadata": {"name": name},
         "spec": {"nodeName": fake_pods::NODE, "hostNetwork": true, "automountServiceAccountToken": false,
                  "containers": [{"name": "app", "image": "simulated"}]},
     }))?;
+
     let pods: Api<ApiPod> = Api::namespaced(suite.bed.client(), namespace);
     pods.create(&PostParams::default(), &pod).await?;
     Ok(())

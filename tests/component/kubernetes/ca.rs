@@ -33,9 +33,11 @@ async fn grant(suite: &Suite, account: &str, verbs: &[&str]) -> Result<()> {
         json!({"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch"]}),
         json!({"apiGroups": ["events.k8s.io"], "resources": ["events"], "verbs": ["create", "patch"]}),
     ];
+
     if !verbs.is_empty() {
         rules.push(json!({"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [NAME], "verbs": verbs}));
     }
+
     let (rbac, metadata) = ("rbac.authorization.k8s.io/v1", json!({"name": account}));
     let objects = json!([
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": account, "namespace": "default"}},
@@ -95,11 +97,13 @@ async fn restores(suite: &Suite, verbs: &[&str]) -> Result<String> {
     let before = published(suite, &namespace).await?;
     let vault_json = before.data.as_ref().and_then(|data| data.get("vault.json")).context("no vault.json")?;
     ensure!(vault_json.contains(r#""addr":"http"#), "{vault_json}");
+
     pod.run_application(suite).await?;
     // A new leader has never seen this pod start.
     first.crash().await?;
     delete(suite, &namespace).await?;
     ensure!(published(suite, &namespace).await?.data == before.data);
+
     delete(suite, &namespace).await?;
     published(suite, &namespace).await.context("after the second deletion")?;
 
@@ -124,6 +128,7 @@ async fn all_namespaces_get_it_after_a_late_permission(suite: &Suite) -> Result<
     let stem = suite.name("late-permission");
     let namespaces = try_join_all((0..20).map(|_| namespace(suite, &stem))).await?;
     try_join_all(namespaces.iter().map(|namespace| waiting_pod(suite, namespace))).await?;
+
     let controller = Controller::start_with(suite, &format!("~^{stem}-"), settings(suite, &stem, &[]).await?).await?;
     controller.wait_for_log("grant the permission").await?;
     grant(suite, &stem, VERBS).await?;
@@ -140,10 +145,12 @@ async fn a_quota_is_reported_on_the_waiting_pod(suite: &Suite) -> Result<()> {
     };
     suite.apply(quota("0")).await?;
     wait_until_refused(suite, &namespace, "exceeded quota").await?;
+
     let controller = start(suite, &namespace, VERBS).await?;
     let note = waiting_pod(suite, &namespace).await?.event(suite, EVENT).await?;
     ensure!(note.contains("exceeded quota: objects") && note.contains("Raise the namespace's quota"), "{note}");
     ensure!(controller.log().lines().any(|line| line.contains("WARN") && line.contains("exceeded quota: objects")));
+
     suite.apply(quota("10")).await?;
     published(suite, &namespace).await.map(drop)
 }
@@ -186,9 +193,11 @@ async fn another_owners_configmap_stays(suite: &Suite) -> Result<()> {
     let map = serde_json::from_value(json!({"metadata": {"name": NAME}, "data": {"ca.crt": "theirs"}}))?;
     let theirs = maps(suite, &namespace).create(&PostParams::default(), &map).await?;
     let _controller = start(suite, &namespace, VERBS).await?;
+
     let note = waiting_pod(suite, &namespace).await?.event(suite, EVENT).await?;
     ensure!(note.contains("conflict") && note.contains("another owner"), "{note}");
     ensure!(published(suite, &namespace).await? == theirs);
+
     delete(suite, &namespace).await?;
     ensure!(json!(published(suite, &namespace).await?.data).to_string().contains("BEGIN CERTIFICATE"));
     Ok(())

@@ -53,12 +53,14 @@ async fn an_event_names_the_pod_and_what_to_do(suite: &Suite) -> Result<()> {
     let attempt = AttemptId::from("0badcafe");
     recorder.announce(&pod, Announcement::Delivered { attempt, after: Duration::from_millis(12) });
     recorder.announce(&pod, Announcement::VaultUnavailable(Problem::new("Vault is sealed", "unseal it")));
+
     let both = || async { Ok(Some(events(suite.bed.client(), &pod).await?).filter(|all| all.len() == 2)) };
     for event in poll_until("two Events", LIMIT, both).await? {
         let regarding = event.regarding.context("it names no object")?;
         ensure!(regarding.uid.as_deref() == Some(pod.uid.as_str()) && regarding.kind.as_deref() == Some("Pod"));
         ensure!(event.reporting_controller.as_deref() == Some("kubernetes-vault"));
         ensure!(event.reporting_instance.as_deref() == Some("controller-0"));
+
         let (kind, reason, note) = (event.type_, event.reason, event.note.unwrap_or_default());
         match reason.as_deref() {
             Some("SecretIdDelivered") => ensure!(kind.as_deref() == Some("Normal") && note.contains("0badcafe")),
@@ -66,8 +68,10 @@ async fn an_event_names_the_pod_and_what_to_do(suite: &Suite) -> Result<()> {
             other => anyhow::bail!("{other:?}"),
         }
     }
+
     let shown = suite.bed.kubectl(&["describe", "pod", "told", "-n", &namespace]).await?;
     ensure!(shown.contains("SecretIdDelivered") && shown.contains("unseal it"), "{shown}");
+
     stop.cancel();
     Ok(())
 }
@@ -88,17 +92,21 @@ async fn series(client: kube::Client, pod: &PodRef) -> Result<()> {
     for _ in 0..5 {
         recorder.announce(pod, sealed());
     }
+
     let counters = recorder.counters();
     // Time may only be moved while no request is open.
     let written = || async { Ok((counters.written() == 1).then_some(())) };
     poll_until("the first Event", LIMIT, written).await?;
+
     let first = || async { Ok(events(client.clone(), pod).await?.pop()) };
     let first = poll_until("an Event", LIMIT, first).await?;
     ensure!(first.series.is_none(), "a first Event is no series");
+
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(61)).await;
     tokio::time::resume();
     recorder.announce(pod, sealed());
+
     let counted = || async {
         let mut all = events(client.clone(), pod).await?;
         ensure!(all.len() == 1, "{} Events for one cause", all.len());
@@ -107,6 +115,7 @@ async fn series(client: kube::Client, pod: &PodRef) -> Result<()> {
     let count = poll_until("a series", LIMIT, counted).await?;
     // The held-back count may be written before the last announcement or after it.
     ensure!((5..=6).contains(&count), "counted {count}");
+
     stop.cancel();
     Ok(())
 }
@@ -118,15 +127,19 @@ async fn events_without_permission_are_dropped_and_counted(suite: &Suite) -> Res
     let recorder = recorder(watcher_only(suite, &namespace).await?, &stop);
     let counters = recorder.counters();
     recorder.announce(&pod, Announcement::DeliveredEarlier);
+
     let failed = || async { Ok((counters.failed() == 1).then_some(())) };
     poll_until("a refused Event", LIMIT, failed).await?;
+
     for _ in 0..20 {
         recorder.announce(&pod, Announcement::Reopened);
     }
+
     let dropped = || async { Ok((counters.dropped() == 20).then_some(())) };
     poll_until("dropped Events", LIMIT, dropped).await?;
     ensure!(counters.failed() == 1 && counters.written() == 0, "it was tried again");
     ensure!(events(suite.bed.client(), &pod).await?.is_empty());
+
     stop.cancel();
     Ok(())
 }

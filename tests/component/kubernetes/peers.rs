@@ -67,21 +67,28 @@ async fn unready_and_terminating_pods_are_peers(suite: &Suite) -> Result<()> {
     let watcher = PeerWatcher::new(directory.clone());
     let stop = CancellationToken::new();
     tokio::spawn(watcher.run(stop.clone()));
+
     let mut changes = directory.changed();
     let (_, first) = replica(suite, &namespace, "kv-0").await?;
     replica(suite, &namespace, "kv-1").await?;
+
     let peers = peers_when(&directory, "two peers", |peers| peers.len() == 2).await?;
     let peer = peers.iter().find(|peer| &*peer.pod == "kv-0").context("kv-0 is not listed")?;
     ensure!(peer.addresses == [first] && !peer.terminating, "{peer:?}");
+
     timeout(LIMIT, changes.wait_for(|count| *count > 0)).await.context("no change was reported")??;
     changes.mark_unchanged();
+
     // No kubelet acts on the deletion, so the pod stays in this state.
     suite.bed.kubectl(&["delete", "pod", "kv-1", "-n", &namespace, "--wait=false", "--grace-period=600"]).await?;
     timeout(LIMIT, changes.changed()).await.context("its end was not reported")??;
+
     let ending = |peers: &[Peer]| peers.iter().any(|peer| &*peer.pod == "kv-1" && peer.terminating);
     peers_when(&directory, "a peer that is ending", ending).await?;
+
     let own = OwnPod { name: Some("kv-0".into()), ..OwnPod::default() };
     ensure!(directory.own_pod(&own).await?.as_ref() == Some(&peer.uid), "our own pod is not found by its name");
+
     stop.cancel();
     Ok(())
 }
@@ -91,12 +98,15 @@ async fn the_go_versions_rights_are_enough_to_find_peers(suite: &Suite) -> Resul
     let client = limited(suite, &namespace, go_version_rights()).await?;
     let directory = PeerDirectory::new(client, &namespace, "kv");
     ensure!(directory.list().await?.is_empty(), "a service without pods has peers");
+
     let (pod, ip) = replica(suite, &namespace, "kv-0").await?;
     let peers = peers_when(&directory, "one peer", |peers| peers.len() == 1).await?;
     ensure!(peers[0].addresses == [ip], "{peers:?}");
+
     fake_pods::delete(&suite.bed.client(), &pod).await?;
     let states = directory.pod_states(&peers).await?;
     ensure!(states.get(&peers[0].uid) == Some(&PodState::Unknown), "{states:?}");
+
     peers_when(&directory, "no peer", <[Peer]>::is_empty).await?;
     Ok(())
 }
@@ -108,13 +118,16 @@ async fn a_peer_without_a_running_container_is_absent(suite: &Suite) -> Result<(
     let peers = peers_when(&directory, "one peer", |peers| peers.len() == 1).await?;
     let uid: PodUid = peers[0].uid.clone();
     ensure!(directory.pod_state("kv-0", &uid).await? == PodState::Running);
+
     let waiting = json!({"status": {"containerStatuses": [{"name": "app", "image": "i", "imageID": "", "ready": false,
         "restartCount": 3, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}]}});
     let patch = waiting.to_string();
     let arguments = ["patch", "pod", "kv-0", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &patch];
     suite.bed.kubectl(&arguments).await?;
+
     let state = directory.pod_state("kv-0", &uid).await?;
     ensure!(state == PodState::NotRunning, "{state:?}");
+
     fake_pods::delete(&suite.bed.client(), &pod).await?;
     create(suite, &pod).await?;
     ensure!(directory.pod_state("kv-0", &uid).await? == PodState::Gone, "another pod of its name was taken for it");
@@ -134,10 +147,12 @@ async fn an_unlisted_pod_is_not_gone(suite: &Suite) -> Result<()> {
     for name in ["own", "relabelled", "evicted", "recreated"] {
         pods.push(replica(suite, &namespace, name).await?.0);
     }
+
     let peers = peers_when(&admin, "four peers", |peers| peers.len() == 4).await?;
     let uid = |pod: &FakePod| Some(peers.iter().find(|peer| *peer.pod == pod.name)?.uid.clone());
     let uids: Vec<PodUid> = pods.iter().filter_map(uid).collect();
     suite.bed.kubectl(&["label", "pod", "relabelled", "-n", &namespace, "app-"]).await?;
+
     let failed = json!({"status": {"phase": "Failed", "reason": "Evicted"}}).to_string();
     let evict = ["patch", "pod", "evicted", "-n", &namespace, "--subresource=status", "--type=merge", "-p", &failed];
     suite.bed.kubectl(&evict).await?;
@@ -168,6 +183,7 @@ async fn unlisted_pods_of_the_same_owner_are_found(suite: &Suite) -> Result<()> 
             anyhow::Ok(json!([{"apiVersion": "v1", "kind": kind, "name": name, "uid": uid.trim(), "controller": true}]))
         }
     };
+
     let (ours, other) = (owner("Service", "kv").await?, owner("Namespace", "default").await?);
     for (name, generate_name, owners) in [
         ("own", "kv-", &ours),
@@ -181,6 +197,7 @@ async fn unlisted_pods_of_the_same_owner_are_found(suite: &Suite) -> Result<()> 
         let patch = json!({"metadata": {"generateName": generate_name, "ownerReferences": owners}}).to_string();
         suite.bed.kubectl(&["patch", "pod", name, "-n", &namespace, "--type=merge", "-p", &patch]).await?;
     }
+
     let admin = PeerDirectory::new(suite.bed.client(), &namespace, "kv");
     let peers = peers_when(&admin, "six peers", |peers| peers.len() == 6).await?;
     let uid = |name: &str| peers.iter().find(|peer| *peer.pod == *name).map(|peer| peer.uid.clone()).context("no peer");
@@ -203,15 +220,19 @@ async fn our_manifests_grant_enough_rights_to_find_peers(suite: &Suite) -> Resul
     for rule in rules.as_array_mut().into_iter().flatten().filter(|rule| rule["resourceNames"].is_array()) {
         rule["resourceNames"] = json!(["kv"]);
     }
+
     let client = limited(suite, &namespace, rules).await?;
     let directory = PeerDirectory::new(client, &namespace, "kv");
     let watcher = PeerWatcher::new(directory.clone());
     let stop = CancellationToken::new();
     tokio::spawn(watcher.run(stop.clone()));
+
     let mut changes = directory.changed();
     replica(suite, &namespace, "kv-0").await?;
+
     let peers = peers_when(&directory, "one peer", |peers| peers.len() == 1).await?;
     ensure!(directory.pod_states(&peers).await?.into_values().all(|state| state == PodState::Running));
+
     changes.mark_unchanged();
     // The fallback polls Endpoints every 15 s; only the watch shows that this pod is ending.
     suite.bed.kubectl(&["delete", "pod", "kv-0", "-n", &namespace, "--wait=false", "--grace-period=600"]).await?;

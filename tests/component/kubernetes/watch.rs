@@ -119,11 +119,14 @@ async fn running_pods_are_not_listed(suite: &Suite) -> Result<()> {
     let running = Pod::pending(suite, &namespace, "running").await?;
     running.run_application(suite).await?;
     Pod::pending(suite, &namespace, "waiting").await?;
+
     let mut watch = Watch::of(suite, &namespace);
     ensure!(watch.list().await? == ["waiting"]);
+
     // A running pod's update only says that it is not starting.
     fake_pods::set_running(&suite.bed.client(), &running.fake, suite.address(), &running.id).await?;
     ensure!(matches!(watch.next().await?, PodEvent::Removed(pod) if &*pod.reference.name == "running"));
+
     Pod::pending(suite, &namespace, "new").await?;
     ensure!(&*watch.seen().await?.reference.name == "new");
     Ok(())
@@ -138,6 +141,7 @@ async fn running_pods_that_initialise_again_are_listed(suite: &Suite) -> Result<
         let done = Pod::pending(suite, &namespace, "done").await?;
         done.run_application(suite).await?;
         Pod::pending(suite, &namespace, "again").await?.run(suite).await?;
+
         let app = json!({"name": "app", "image": "simulated", "imageID": "", "ready": false, "restartCount": 0,
                          "state": {"terminated": {"exitCode": 255, "reason": "Unknown"}}});
         let conditions = json!([{"type": "Initialized", "status": initialized}]);
@@ -146,6 +150,7 @@ async fn running_pods_that_initialise_again_are_listed(suite: &Suite) -> Result<
         pods.patch_status("again", &PatchParams::default(), &Patch::Merge(status)).await?;
         ensure!(Watch::of(suite, &namespace).list().await? == ["again"], "with Initialized={initialized}");
     }
+
     Ok(())
 }
 
@@ -154,8 +159,10 @@ async fn one_namespace_needs_a_role_only(suite: &Suite) -> Result<()> {
     let client = watcher_only(suite, &namespace).await?;
     let mut watch = Watch::start(client, NamespaceFilter::One(namespace.as_str().into()));
     ensure!(watch.list().await?.is_empty());
+
     Pod::pending(suite, &namespace, "mine").await?;
     ensure!(&*watch.seen().await?.reference.name == "mine");
+
     let read = watch.feed.read(&namespace, "mine").await?;
     ensure!(read.is_some(), "it cannot be read by name");
     Ok(())
@@ -170,6 +177,7 @@ async fn a_missing_watch_right_is_reported(suite: &Suite) -> Result<()> {
         event = watch.events.next() => bail!("a forbidden watch sent {event:?}"),
         error = poll_until("a refusal", LIMIT, || async { Ok(health.last_error()) }) => error?,
     };
+
     ensure!(!health.fresh() && error.contains("forbidden"), "{error}");
     Ok(())
 }
@@ -178,14 +186,18 @@ async fn a_pod_is_read_by_name_in_any_phase(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "read").await?;
     let pod = Pod::pending(suite, &namespace, "read").await?;
     create(suite, &FakePod::plain(&namespace, "read-too")).await?;
+
     let feed = Feed::new(suite.bed.client(), NamespaceFilter::One(namespace.as_str().into()));
     let read = feed.read(&namespace, "read").await?.context("not found")?;
     ensure!(read.phase == Phase::Pending && &*read.reference.name == "read", "{read:?}");
+
     pod.run_application(suite).await?;
     let read = feed.read(&namespace, "read").await?.context("not found")?;
     ensure!(read.phase == Phase::Running, "{read:?}");
+
     let Some(ContainerState::Terminated(end)) = state(&read) else { bail!("{read:?}") };
     ensure!(end.id.as_ref().is_some_and(|id| id.as_str() == pod.id));
+
     fake_pods::delete(&suite.bed.client(), &pod.fake).await?;
     ensure!(feed.read(&namespace, "read").await?.is_none());
     Ok(())
@@ -197,6 +209,7 @@ async fn a_cluster_wide_watch_skips_other_namespaces(suite: &Suite) -> Result<()
     let filter = NamespaceFilter::Matching(Arc::new(move |namespace| *namespace == *mine));
     let mut watch = Watch::start(suite.bed.client(), filter);
     ensure!(watch.list().await?.is_empty(), "pods of other namespaces are in the list");
+
     create(suite, &FakePod::plain(&other, "other")).await?;
     create(suite, &FakePod::plain(&watched, "watched")).await?;
     ensure!(&*watch.seen().await?.reference.namespace == watched.as_str());
@@ -206,9 +219,11 @@ async fn a_cluster_wide_watch_skips_other_namespaces(suite: &Suite) -> Result<()
 async fn hundreds_of_pods_come_in_one_complete_list(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "many").await?;
     create(suite, &FakePod::plain(&namespace, "many-000")).await?;
+
     let pods: Vec<FakePod> = (1..250).map(|n| FakePod::plain(&namespace, &format!("many-{n:03}"))).collect();
     let client = suite.bed.client();
     fake_pods::for_all(&pods, |_, pod| fake_pods::create_pending(&client, pod)).await?;
+
     let mut names = Watch::of(suite, &namespace).list().await?;
     names.sort();
     names.dedup();
@@ -219,21 +234,27 @@ async fn hundreds_of_pods_come_in_one_complete_list(suite: &Suite) -> Result<()>
 async fn a_restart_of_the_api_server_loses_nothing(suite: &Suite) -> Result<()> {
     let namespace = namespace(suite, "outage").await?;
     let pods = [Pod::pending(suite, &namespace, "stays").await?, Pod::pending(suite, &namespace, "goes").await?];
+
     let mut watch = Watch::of(suite, &namespace);
     ensure!(watch.list().await?.len() == 2);
+
     let health = watch.feed.health();
     let plane = suite.bed.control_plane();
+
     // Writes elsewhere raise the revision: the watch's revision is then too old for the new server.
     for index in 0..5 {
         create(suite, &FakePod::plain("default", &suite.name(&format!("elsewhere-{index}")))).await?;
     }
+
     plane.kill_api_server().await;
     let silent = timeout(Duration::from_secs(1), watch.events.next()).await;
     plane.start_api_server().await?;
     ensure!(silent.is_err(), "an outage caused {silent:?}");
+
     // Nor is anything lost while the watch is not polled.
     pods[0].run(suite).await?;
     fake_pods::delete(&suite.bed.client(), &pods[1].fake).await?;
+
     let ip: IpAddr = pods[0].ip;
     let (mut ran, mut gone, mut relisted) = (false, false, false);
     while !(ran && gone && relisted) {
@@ -245,6 +266,7 @@ async fn a_restart_of_the_api_server_loses_nothing(suite: &Suite) -> Result<()> 
             PodEvent::Synced => {}
         }
     }
+
     ensure!(health.counts().undecodable == 0);
     Ok(())
 }

@@ -29,11 +29,13 @@ async fn a_busy_init_container_gets_a_new_token_in_time(suite: &Suite) -> Result
         let first = pushes.first().map(|push| push.attempt().to_owned());
         Ok(pushes.iter().any(|push| Some(push.attempt()) != first.as_deref()).then_some(pushes))
     };
+
     let pushes = poll_until("a second attempt", LIMIT, another).await?;
     for push in &pushes {
         let begun = pushes.iter().find(|first| first.attempt() == push.attempt()).map_or(push.at, |first| first.at);
         ensure!(push.at - begun <= Duration::from_secs(3), "a token of 4 s was sent after {:?}", push.at - begun);
     }
+
     Ok(())
 }
 
@@ -43,9 +45,11 @@ async fn the_controller_finishes_a_push_before_it_stops(suite: &Suite) -> Result
         Pod::running(suite, &namespace, "stops", &[Reaction::AcceptsAfter(Duration::from_secs(3))]).await?;
     receiver.wait_for(1).await?;
     controller.terminate()?;
+
     let code = controller.exit_code().await?;
     ensure!(code == Some(0), "exit code {code:?}");
     ensure!(controller.log().contains("INFO delivered"), "the answer was not awaited");
+
     // Its last Events are written too.
     pod.event(suite, "SecretIdDelivered").await?;
     ensure!(receiver.pushes().len() == 1 && suite.secret_ids(&pod.role).await?.len() == 1);
@@ -55,11 +59,14 @@ async fn the_controller_finishes_a_push_before_it_stops(suite: &Suite) -> Result
 async fn the_second_address_is_tried_if_the_first_fails(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "dual").await?;
     Pod::pending(suite, &namespace, "first").await?;
+
     let (role, ip) = (suite.approle("odd").await?, suite.address());
     let annotations = annotations(&role, "init");
+
     let mut status = init_running(ip, 0);
     status["podIP"] = json!("fd00:dead::1");
     status["podIPs"] = json!([{"ip": "fd00:dead::1"}, {"ip": ip}]);
+
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;
     let pod = custom_pod(suite, &namespace, "dual", &json!({"/metadata/annotations": annotations}), &status).await?;
     receiver.wait_for(1).await?;
@@ -71,15 +78,19 @@ async fn the_second_address_is_tried_if_the_first_fails(suite: &Suite) -> Result
 async fn a_pod_on_its_nodes_network_is_served_and_warned(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "host").await?;
     Pod::pending(suite, &namespace, "first").await?;
+
     let (role, ip) = (suite.approle("odd").await?, suite.address());
     let change = json!({"/metadata/annotations": annotations(&role, "init"), "/spec/hostNetwork": true});
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;
+
     let mut status = init_running(ip, 0);
     status["hostIP"] = json!(ip);
     status["hostIPs"] = json!([{"ip": ip}]);
+
     let pod = custom_pod(suite, &namespace, "host", &change, &status).await?;
     let note = pod.event(suite, "HostNetworkPod").await?;
     ensure!(note.contains("50000"), "{note}");
+
     receiver.wait_for(1).await?;
     pod.event(suite, "SecretIdDelivered").await.map(drop)
 }
@@ -87,6 +98,7 @@ async fn a_pod_on_its_nodes_network_is_served_and_warned(suite: &Suite) -> Resul
 async fn a_restarted_sidecar_gets_an_event(suite: &Suite) -> Result<()> {
     let (namespace, _controller) = Controller::in_new_namespace(suite, "sidecar").await?;
     Pod::pending(suite, &namespace, "first").await?;
+
     let ip = suite.address();
     let change = json!({"/spec/initContainers/0/restartPolicy": "Always"});
     let receiver = Receiver::start(ip, &[Reaction::Accepts]).await?;

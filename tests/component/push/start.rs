@@ -28,6 +28,7 @@ async fn a_refused_token_ends_the_controller_with_code_1(suite: &Suite) -> Resul
         ensure!(code == Some(1) && log.contains(words), "exit code {code:?}:\n{log}");
         ensure!(!log.contains(token), "the token was logged");
     }
+
     Ok(())
 }
 
@@ -35,12 +36,15 @@ async fn pods_wait_for_a_vault_that_is_down_at_the_start(suite: &Suite) -> Resul
     let namespace = namespace(suite, "down").await?;
     let proxy = FaultProxy::start(suite).await?;
     proxy.inject("", Fault::Reset, usize::MAX);
+
     let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
     let (pod, receiver) = Pod::running(suite, &namespace, "down", &[Reaction::Accepts]).await?;
     let note = pod.event(suite, "VaultUnavailable").await?;
     ensure!(note.contains("The controller tries again"), "{note}");
+
     controller.wait_for_log("cannot be reached").await?;
     ensure!(receiver.pushes().is_empty());
+
     proxy.heal();
     receiver.wait_for(1).await?;
     ensure!(proxy.seen("/secret-id").len() == 1);
@@ -55,13 +59,16 @@ async fn a_failing_peer_pki_mount_is_named_and_counted(suite: &Suite) -> Result<
     // The metrics page comes up a moment after the process.
     let counted = || async { Ok((controller.metric(failures).await.unwrap_or_default() > 0.0).then_some(())) };
     poll_until("failure in the metrics", LIMIT, counted).await?;
+
     let named = "raft.tls.vaultCABackends: Vault returns no CA certificate for the PKI mount";
     ensure!(controller.log().contains(named), "the log does not name it");
+
     let (status, body) = controller.local.health("readyz").await?;
     ensure!(
         status == 503 && body.contains("waits for a certificate for peers from Vault (nowhere/issue/peer)"),
         "{body}"
     );
+
     // A restart would not help, and would discard the log.
     let (status, body) = controller.local.health("startupz").await?;
     ensure!(status == 200, "{body}");
@@ -73,6 +80,7 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
     let namespace = namespace(suite, "listed").await?;
     let addresses = [suite.address(), suite.address(), suite.address()];
     let [first, second, third] = addresses;
+
     let token = suite.token(ControllerPolicy::Full).await?;
     let mut replicas = Vec::new();
     for address in addresses {
@@ -82,6 +90,7 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
         let listens = || async { Ok(TcpStream::connect((address, RAFT)).await.ok().map(drop)) };
         poll_until("a replica that listens", LIMIT, listens).await?;
     }
+
     let leads = poll_until("three replicas that know three voters", LIMIT, || async {
         let mut leader = None;
         for (index, replica) in replicas.iter().enumerate() {
@@ -93,10 +102,13 @@ async fn replicas_from_a_fixed_list_survive_their_leader(suite: &Suite) -> Resul
                 leader = Some(index);
             }
         }
+
         Ok(leader)
     });
+
     let leader = leads.await?;
     drop(replicas.swap_remove(leader));
+
     let (_, receiver) = Pod::running(suite, &namespace, "listed", &[Reaction::Accepts]).await?;
     receiver.wait_for(1).await.map(drop)
 }

@@ -58,6 +58,7 @@ impl Setup {
 async fn a_vault_that_never_answers_is_a_timeout(suite: &Suite) -> Result<()> {
     let setup = setup(suite, "hang").await?;
     let began = Instant::now();
+
     let found = setup.fails_once(Fault::Hang).await?;
     ensure!(matches!(found, VaultError::TimedOut(_)) && found.may_have_issued(), "{found:?}");
     ensure!(began.elapsed() < Duration::from_secs(15), "it took {:?}", began.elapsed());
@@ -110,6 +111,7 @@ async fn a_server_error_does_not_concern_the_role(suite: &Suite) -> Result<()> {
         ensure!(found == expected && !found.concerns_role_alone(), "{found:?}");
         setup.works().await?;
     }
+
     // A 404 from a gateway says nothing about the role.
     let setup = setup(suite, "gateway").await?;
     let found = setup.fails_once(Fault::Answer(404, Vec::new(), "<html>not here</html>")).await?;
@@ -134,6 +136,7 @@ async fn a_redirect_never_sends_the_token(suite: &Suite) -> Result<()> {
         ensure!(matches!(found, VaultError::Redirected(_)), "{status}: {found:?}");
         ensure!(found.to_string().contains(&other.url()), "{found}");
     }
+
     ensure!(other.seen("").is_empty(), "it was asked: {:?}", other.seen(""));
     ensure!(suite.secret_ids(&setup.role).await?.is_empty());
     setup.works().await
@@ -155,12 +158,15 @@ async fn the_start_waits_for_vault_and_honours_retry_after(suite: &Suite) -> Res
     let role = suite.approle("later").await?;
     proxy.inject("/lookup-self", Fault::Reset, 1);
     proxy.inject("/lookup-self", Fault::Answer(503, vec![("Retry-After", "2".into())], ""), 1);
+
     let began = Instant::now();
     let adapter = Adapter::start(plain(&proxy.url(), static_token(&token)))?;
     let early = vault_error(adapter.wrap(&role).await?)?;
     ensure!(matches!(early, VaultError::NotLoggedIn(_)), "{early:?}");
+
     adapter.until("usable", |state| *state == State::Usable).await?;
     ensure!(began.elapsed() >= Duration::from_secs(2), "Retry-After was not honoured: {:?}", began.elapsed());
+
     adapter.wrap(&role).await??;
     proxy.heal();
     adapter.stop().await

@@ -29,9 +29,11 @@ testbed::cases! {
 async fn kubernetes_auth(suite: &Suite, namespace: &str, name: &str) -> Result<Options> {
     let (vault, plane) = (suite.vault()?, suite.bed.control_plane());
     let mount = suite.name("kubernetes");
+
     let client = suite.bed.client();
     create_namespace(&client, namespace).await?;
     let reviewer = service_account(suite, namespace, "reviewer").await?;
+
     let binding: ClusterRoleBinding = serde_json::from_value(json!({
         "metadata": {"name": format!("{namespace}-reviewer")},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "system:auth-delegator"},
@@ -39,17 +41,21 @@ async fn kubernetes_auth(suite: &Suite, namespace: &str, name: &str) -> Result<O
     }))?;
     Api::all(client).create(&PostParams::default(), &binding).await?;
     vault.enable_auth(&mount, "kubernetes").await?;
+
     let config = json!({
         "kubernetes_host": plane.url(), "kubernetes_ca_cert": plane.ca(), "token_reviewer_jwt": reviewer,
     });
     vault.write(&format!("auth/{mount}/config"), &config).await?;
+
     let policy = suite.name("kubernetes-policy");
     vault.write_policy(&policy, &controller_rules(ControllerPolicy::Full, "approle", "none")).await?;
+
     let role = json!({
         "bound_service_account_names": ["kubernetes-vault"], "bound_service_account_namespaces": [namespace],
         "token_policies": [policy], "token_ttl": "1h",
     });
     vault.write(&format!("auth/{mount}/role/controller"), &role).await?;
+
     let token_path = suite.file("projected", service_account(suite, namespace, name).await?)?;
     let mut options = options(suite, "unused")?;
     options.login = Login::Kubernetes { mount, role: "controller".to_owned(), token_path };
@@ -69,8 +75,10 @@ async fn a_service_accounts_token_is_revoked_at_the_end(suite: &Suite) -> Result
     let namespace = suite.name("login");
     let adapter = Adapter::ready(kubernetes_auth(suite, &namespace, "kubernetes-vault").await?).await?;
     adapter.wrap(&suite.approle("login").await?).await??;
+
     let tokens = tokens_of(suite, &namespace).await?;
     ensure!(tokens == 1, "{tokens} tokens of this service account");
+
     adapter.stop().await?;
     ensure!(tokens_of(suite, &namespace).await? == 0, "its token was not revoked");
     Ok(())
@@ -87,6 +95,7 @@ async fn tokens_of(suite: &Suite, namespace: &str) -> Result<usize> {
         };
         tokens += usize::from(info["data"]["meta"]["service_account_namespace"] == namespace);
     }
+
     Ok(tokens)
 }
 
@@ -117,17 +126,20 @@ async fn rotated(options: Options, path: &Path, second: &str, role: &str) -> Res
         testbed::poll_until("another token", Duration::from_secs(20), look)
     };
     grants(1).await?;
+
     let half_a_minute_passes = || async {
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(31)).await;
         tokio::time::resume();
     };
+
     // Tokens that Vault rejects and invalid contents: the previous token stays in use.
     for nonsense in ["hvs.half-of-a-tok", "", "two\nlines"] {
         std::fs::write(path, nonsense)?;
         half_a_minute_passes().await;
         adapter.wrap(role).await??;
     }
+
     std::fs::write(path, second)?;
     half_a_minute_passes().await;
     grants(2).await?;

@@ -17,12 +17,15 @@ async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Resul
     let role = suite.approle("sealed").await?;
     let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Full).await?)?).await?;
     suite.vault()?.seal().await?;
+
     let found = adapter.wrap(&role).await;
     let state = adapter.handle.state().borrow().clone();
     suite.vault()?.unseal().await?;
+
     let found = vault_error(found?)?;
     ensure!(found == VaultError::Sealed && !found.may_have_issued(), "{found:?}");
     ensure!(matches!(&state, State::Unavailable(why) if why.remedy() == Some("unseal it")), "{state:?}");
+
     // The adapter notices without a request.
     adapter.until("usable again", |state| *state == State::Usable).await?;
     adapter.wrap(&role).await??;
@@ -32,6 +35,7 @@ async fn a_sealed_vault_is_reported_until_it_is_unsealed(suite: &Suite) -> Resul
 async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
     let token = suite.token(ControllerPolicy::Full).await?;
     suite.vault()?.seal().await?;
+
     let adapter = Adapter::start(options(suite, &token)?);
     let sealed = match &adapter {
         Ok(adapter) => {
@@ -39,8 +43,10 @@ async fn the_start_waits_for_a_sealed_vault(suite: &Suite) -> Result<()> {
         }
         Err(_) => Ok(()),
     };
+
     suite.vault()?.unseal().await?;
     sealed?;
+
     let adapter = adapter?;
     adapter.until("usable", |state| *state == State::Usable).await?;
     adapter.stop().await

@@ -26,6 +26,7 @@ async fn our_policy_allows_to_destroy_a_secret_id(suite: &Suite) -> Result<()> {
     let (gone, kept) = (adapter.wrap(&role).await??, adapter.wrap(&role).await??);
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &gone.accessors, Some(gone.token)).await;
     ensure!(how == Revocation::Destroyed, "{how:?}");
+
     let kept = kept.accessors.secret_id.context("no accessor")?;
     ensure!(suite.secret_ids(&role).await? == [&*kept], "another one was destroyed, or none");
     adapter.stop().await
@@ -39,6 +40,7 @@ async fn a_missing_secret_id_counts_as_destroyed(suite: &Suite) -> Result<()> {
         let how = adapter.handle.revoke(&RoleName::parse(&role)?, &accessors, None).await;
         ensure!(how == Revocation::Destroyed, "{how:?}");
     }
+
     let never = Accessors { wrapping: "w".into(), secret_id: Some("00000000-0000-0000-0000-000000000000".into()) };
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &never, None).await;
     ensure!(how == Revocation::Destroyed, "{how:?}");
@@ -50,8 +52,10 @@ async fn the_go_versions_policy_leads_to_unwrapping(suite: &Suite) -> Result<()>
     let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Minimal).await?)?).await?;
     let secret = adapter.wrap(&role).await??;
     let copy = SecretString::from(secret.token.expose_secret());
+
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &secret.accessors, Some(secret.token)).await;
     ensure!(how == Revocation::Unwrapped, "{how:?}");
+
     let unwrap = suite.vault()?.call(Method::POST, "sys/wrapping/unwrap", Some(copy.expose_secret()), None).await;
     ensure!(unwrap.is_err(), "the secret_id can still be had");
     adapter.stop().await
@@ -61,6 +65,7 @@ async fn without_token_and_right_a_secret_id_expires(suite: &Suite) -> Result<()
     let role = suite.approle("left").await?;
     let adapter = Adapter::ready(options(suite, &suite.token(ControllerPolicy::Minimal).await?)?).await?;
     let secret = adapter.wrap(&role).await??;
+
     // After a failover the new leader knows only the accessors.
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &secret.accessors, None).await;
     ensure!(how == Revocation::LeftToExpire, "{how:?}");
@@ -75,6 +80,7 @@ async fn a_failed_destroy_falls_back_to_unwrapping(suite: &Suite) -> Result<()> 
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     let secret = adapter.wrap(&role).await??;
     proxy.inject("/destroy", Fault::Answer(500, Vec::new(), r#"{"errors":["storage is broken"]}"#), 100);
+
     let how = adapter.handle.revoke(&RoleName::parse(&role)?, &secret.accessors, Some(secret.token)).await;
     ensure!(how == Revocation::Unwrapped, "{how:?}");
     ensure!(!proxy.seen("/destroy").is_empty() && proxy.seen("/destroy").len() <= 3, "no bounded retries");

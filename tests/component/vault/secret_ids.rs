@@ -60,8 +60,10 @@ async fn an_unknown_role_costs_one_request(suite: &Suite) -> Result<()> {
     let missing = suite.name("missing");
     let found = vault_error(adapter.wrap(&missing).await?)?;
     ensure!(found == VaultError::UnknownRole, "{found:?}");
+
     let asked: Vec<String> = proxy.seen("/auth/approle").into_iter().map(|seen| seen.path).collect();
     ensure!(asked == [format!("/v1/auth/approle/role/{missing}/secret-id")], "{asked:?}");
+
     // A refused role does not make Vault unavailable for others.
     adapter.wrap(&suite.approle("known").await?).await??;
     adapter.stop().await
@@ -79,11 +81,13 @@ async fn every_valid_role_name_works(suite: &Suite) -> Result<()> {
         vault.create_approle("approle", &role, &["default"]).await?;
         adapter.wrap(&role).await?.with_context(|| role.clone())?;
     }
+
     // Vault rejects these names, although its documentation allows spaces.
     for name in [format!("with space {number}"), format!("-{number}"), format!("{number}.")] {
         ensure!(RoleName::parse(&name).is_err(), "{name:?}");
         ensure!(vault.create_approle("approle", &name, &["default"]).await.is_err(), "Vault takes {name:?}");
     }
+
     adapter.stop().await
 }
 
@@ -104,6 +108,7 @@ async fn metadata_is_left_out_if_the_policy_refuses_it(suite: &Suite) -> Result<
     for _ in 0..2 {
         adapter.wrap(&role).await??;
     }
+
     let bodies: Vec<Value> =
         proxy.seen("/secret-id").iter().map(|seen| serde_json::from_str(&seen.body)).collect::<Result<_, _>>()?;
     ensure!(bodies.len() == 3, "asked {} times", bodies.len());
@@ -135,6 +140,7 @@ async fn a_missing_mount_is_named(suite: &Suite) -> Result<()> {
     let token = suite.token_with_rules(&controller_rules(ControllerPolicy::Full, "nowhere", "none")).await?;
     let mut options = options(suite, &token)?;
     "nowhere".clone_into(&mut options.approle_mount);
+
     let adapter = Adapter::ready(options).await?;
     let found = vault_error(adapter.wrap("any").await?)?.to_string();
     ensure!(found.contains("vault.approleMount"), "{found}");
@@ -146,13 +152,17 @@ async fn a_nested_mount_path_works(suite: &Suite) -> Result<()> {
     let mount = format!("teams/{name}/approle");
     vault.enable_auth(&mount, "approle").await?;
     vault.create_approle(&mount, "app", &["default"]).await?;
+
     let token = suite.token_with_rules(&controller_rules(ControllerPolicy::Full, &mount, "none")).await?;
     let mut options = options(suite, &token)?;
     options.approle_mount = format!("{mount}/");
+
     let adapter = Adapter::ready(options).await?;
     let secret = adapter.wrap("app").await??;
+
     let listed = format!("auth/{mount}/role/app/secret-id");
     ensure!(vault.list(&listed).await?.len() == 1);
+
     let how = adapter.handle.revoke(&RoleName::parse("app")?, &secret.accessors, None).await;
     ensure!(how == Revocation::Destroyed && vault.list(&listed).await?.is_empty(), "{how:?}");
     adapter.stop().await

@@ -76,8 +76,10 @@ async fn a_revoked_token_does_not_refuse_the_role(suite: &Suite) -> Result<()> {
     let (token, role) = (suite.token(ControllerPolicy::Full).await?, suite.approle("revoked").await?);
     let adapter = Adapter::ready(plain(&proxy.url(), static_token(&token))).await?;
     suite.vault()?.write("auth/token/revoke", &json!({"token": token})).await?;
+
     let found = vault_error(adapter.wrap(&role).await?)?;
     ensure!(matches!(found, VaultError::NotLoggedIn(_)) && !found.concerns_role_alone(), "{found:?}");
+
     // The adapter does not use the revoked token again.
     let asked = proxy.seen("/secret-id").len();
     let found = vault_error(adapter.wrap(&role).await?)?;

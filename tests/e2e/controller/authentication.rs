@@ -45,21 +45,26 @@ async fn false_controllers_and_relays_get_nothing(cluster: Arc<Cluster>) -> Resu
     let setup = Setup::up(&cluster, Plan::new("false")).await?;
     // The CAs are published for the first pod that can be served.
     setup.pod("first").authenticating().create().await?.served().await?;
+
     let mut clients = UnauthorizedPeers::of(&setup.controller.namespace, &setup.token, Channel::Raft)?.towards_pods();
     let cas = published(&cluster, setup.name).await? + &clients.add_other_names()?;
+
     // The annotation names no init container yet, so the real one waits.
     let pod = setup.pod("web").authenticating().container("none");
     create_trusting(&setup, &pod, &cas).await?;
     pod.waiting().await?;
+
     let status = cluster.pods(setup.name).get("web").await?.status;
     let address: Ipv4Addr = status.and_then(|status| status.pod_ip).context("no address")?.parse()?;
     eventually("open port", LIMIT, || async { Ok(TcpStream::connect((address, PORT)).await.ok()) }).await?;
     clients.cannot_replay(address, PORT).await?;
+
     let rejected =
         || async { Ok(cluster.logs(setup.name, "web", INIT).await?.contains("cannot decrypt").then_some(())) };
     eventually("rejection of the replay", LIMIT, rejected).await?;
     clients.are_refused(address, PORT).await?;
     ensure!(setup.logins().await?.len() == 1);
+
     let annotation = format!("pod.boostport.com/vault-init-container={INIT}");
     cluster.bed()?.kubectl(&["annotate", "--overwrite", "-n", setup.name, "pod", "web", &annotation]).await?;
     pod.served().await.map(drop)

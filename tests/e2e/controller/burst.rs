@@ -28,6 +28,7 @@ async fn two_hundred_pods_at_once_get_one_token_each(cluster: Arc<Cluster>) -> R
     let names: Vec<String> = (0..PODS).map(|index| format!("web-{index}")).collect();
     let pods: Vec<_> =
         stream::iter(&names).map(|name| setup.pod(name).create()).buffer_unordered(PARALLEL).try_collect().await?;
+
     // On two cores, hundreds of real containers take minutes to start.
     let all = cluster.pods(setup.name);
     let run = eventually("pods that run, all of them", STARTED, || async {
@@ -35,6 +36,7 @@ async fn two_hundred_pods_at_once_get_one_token_each(cluster: Arc<Cluster>) -> R
         Ok((running == PODS).then_some(()))
     });
     setup.with_logs(run.await).await?;
+
     let accessors: Vec<String> = stream::iter(&pods)
         .map(|pod| async { field(&pod.served_once().await?, "accessor").map(str::to_owned) })
         .buffer_unordered(PARALLEL)
@@ -42,8 +44,10 @@ async fn two_hundred_pods_at_once_get_one_token_each(cluster: Arc<Cluster>) -> R
         .await?;
     let distinct: BTreeSet<&String> = accessors.iter().collect();
     ensure!(distinct.len() == PODS, "{} different tokens for {PODS} pods", distinct.len());
+
     let logins = setup.logins().await?;
     ensure!(logins.len() == PODS, "{} logins for {PODS} pods", logins.len());
+
     let secret_ids = setup.secret_ids().await?;
     ensure!(secret_ids.len() == PODS, "{} secret_ids for {PODS} pods", secret_ids.len());
     Ok(())

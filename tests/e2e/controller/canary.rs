@@ -49,19 +49,24 @@ async fn no_secret_is_in_any_log_event_metric_or_status(cluster: Arc<Cluster>) -
     needles.add(KV_CANARY);
     needles.add(&setup.token);
     known.iter().for_each(|secret| needles.add(secret));
+
     for entry in audit::entries(&audit)? {
         let found = SECRETS.iter().filter_map(|path| entry.pointer(path)?.as_str());
         found.filter(|secret| *secret != testbed::ROOT_TOKEN).for_each(|secret| needles.add(secret));
     }
+
     // At least the controller's token and, for each pod, a wrapping token, a secret_id and a client token.
     ensure!(needles.len() > 10, "only {} secrets are known", needles.len());
+
     let positive = format!("x{}", known.first().context("no secret was left for a pod")?);
     ensure!(needles.find(&positive).is_some(), "the search finds nothing");
+
     for (name, text) in everything(&cluster, &setup).await? {
         if let Some(line) = needles.line(&text) {
             anyhow::bail!("a secret is in {name}: {line}");
         }
     }
+
     Ok(())
 }
 
@@ -70,8 +75,10 @@ async fn act(setup: &Setup) -> Result<Vec<String>> {
     let cluster = &setup.cluster;
     setup.pod("token").create().await?;
     setup.pod("secret-id").init_env("RETRIEVE_TOKEN", "false").create().await?;
+
     let wrapped = setup.pod("wrapped").init_env("RETRIEVE_TOKEN", "false").init_env("UNWRAP_SECRET", "false");
     wrapped.create().await?;
+
     let wrong = setup.pod("wrong").role_id("11111111-2222-3333-4444-555555555555").create().await?;
     let unknown = setup.pod("unknown").role("no-such-role").create().await?;
     let lost = setup.pod("lost").init_env("VAULT_ADDR", "http://127.0.0.1:1").create().await?;
@@ -85,6 +92,7 @@ async fn act(setup: &Setup) -> Result<Vec<String>> {
         let content: Value = serde_json::from_str(&cluster.shell_file(setup.name, pod, file).await?)?;
         left.push(content[key].as_str().context("a file without its secret")?.to_owned());
     }
+
     wrong.restarted(1).await?;
     unknown.event("AppRoleRefused").await?;
     lost.event("SecretIdRetrying").await?;
@@ -101,19 +109,23 @@ async fn everything(cluster: &Cluster, setup: &Setup) -> Result<Vec<(String, Str
             found.push((file.display().to_string(), text));
         }
     }
+
     let events: Api<Event> = Api::all(cluster.client.clone());
     for event in events.list(&ListParams::default()).await? {
         found.push(("an Event".to_owned(), serde_json::to_string(&event)?));
     }
+
     let pods: Api<Pod> = Api::all(cluster.client.clone());
     for pod in pods.list(&ListParams::default()).await? {
         found.push((format!("the status of {:?}", pod.metadata.name), serde_json::to_string(&pod.status)?));
     }
+
     // An empty search would pass, so check that the expected logs are there.
     for line in
         ["kubernetes-vault has started", "level=debug msg=\"Listening on port 50000", "AppRoleRefused", "attempt="]
     {
         ensure!(found.iter().any(|(_, text)| text.contains(line)), "nothing that is searched contains {line:?}");
     }
+
     Ok(found)
 }

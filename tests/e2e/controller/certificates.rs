@@ -59,6 +59,7 @@ async fn metrics_certificates_rotate_without_scrape_errors(cluster: Arc<Cluster>
     };
     issuers.pki.role(vault, "metrics").await?;
     issuers.scraper_pki.role(vault, "scraper").await?;
+
     let combinations = [
         ("tls-vault-open", Source::Vault, Source::Nowhere),
         ("tls-vault-vault", Source::Vault, Source::Vault),
@@ -67,6 +68,7 @@ async fn metrics_certificates_rotate_without_scrape_errors(cluster: Arc<Cluster>
         ("tls-files-vault", Source::Files, Source::Vault),
         ("tls-files-file", Source::Files, Source::Files),
     ];
+
     let cases = combinations.map(|(name, page, scrapers)| {
         let (cluster, issuers) = (&cluster, &issuers);
         async move { combination(cluster, issuers, name, page, scrapers).await.context(name) }.boxed_local()
@@ -83,9 +85,11 @@ async fn combination(
 ) -> Result<()> {
     let volume = SecretVolume::new(cluster, name)?;
     renew(&volume, issuers)?;
+
     let mut plan = Plan::new(name);
     let tls = &mut plan.prometheus;
     *tls = json!({"address": format!(":{PORT}"), "tls": {}});
+
     let mut set = |key: &str, value: Value| tls["tls"][key] = value;
     match page {
         Source::Vault => {
@@ -97,13 +101,16 @@ async fn combination(
             set("certKey", json!("/tls/tls.key"));
         }
     }
+
     match scrapers {
         Source::Nowhere => {}
         Source::Vault => set("vaultCABackends", json!([issuers.scraper_pki.mount])),
         Source::Files => set("caCert", json!("/tls/ca.crt")),
     }
+
     plan.rules = issuers.pki.rule("metrics");
     volume.mount(&mut plan, "/tls");
+
     let setup = Setup::up(cluster, plan).await?;
     let rotated = rotates(&setup, issuers, &volume, page, scrapers).await;
     setup.with_logs(rotated).await
@@ -130,6 +137,7 @@ async fn rotates(
         Source::Vault => issuers.pki.ca(&cluster.vault).await?,
         _ => issuers.files.pem(),
     };
+
     let own = RefCell::new(scraper(cluster, issuers, scrapers).await?);
     // On a busy machine the start may take as long as a certificate lives, so the first one may expire soon.
     let (written, renewed) = (RefCell::new(renew(volume, issuers)?), Cell::new(Instant::now()));
@@ -141,11 +149,13 @@ async fn rotates(
         }
         anyhow::Ok(())
     };
+
     let scraped = || {
         let own = own.borrow().clone();
         let ca = &ca;
         async move { scrape(ip, ca, own.as_ref()).await }
     };
+
     let served = || async {
         keep_fresh().await?;
         let is_fresh = |shown: &[u8]| page == Source::Vault || *shown == **written.borrow();
@@ -187,9 +197,11 @@ async fn rotates(
 fn counted(metrics: &str, page: Source) -> Result<()> {
     let reloads = "kubernetesvault_tls_reloads_total{result=\"ok\",use=\"metrics\"}";
     ensure!(sample::<u64>(metrics, reloads).is_some_and(|times| times >= 2), "not counted:\n{metrics}");
+
     let renewals = "kubernetesvault_vault_certificate_renewal_requests_total";
     let asked: u64 = sample(metrics, renewals).context("no renewals")?;
     ensure!((page == Source::Vault) == (asked > 0), "{asked} requests for certificates");
+
     let expiry = "kubernetesvault_certificate_expiry_timestamp_seconds{use=\"metrics\"}";
     ensure!(sample::<i64>(metrics, expiry).is_some_and(|at| at > 0), "no expiry:\n{metrics}");
     Ok(())

@@ -19,17 +19,20 @@ async fn every_replica_gives_the_leaders_answer(cluster: Arc<Cluster>) -> Result
     let replicas = Replicas::up(&cluster, Plan::new("relayed")).await?;
     replicas.settled(3).await?;
     replicas.setup.pod("unknown").role("no-such-role").create().await?.event("AppRoleRefused").await?;
+
     let agree = || async {
         let leader = replicas.settled(3).await?;
         for pod in replicas.pods().await? {
             let output = replicas.run(&pod, &["explain", "pod", "unknown", "-n", "relayed", "-o", "json"]).await?;
             let explained: Value = serde_json::from_slice(&output.stdout)?;
             ensure!(explained["kind"] == "roleRefused" && explained["answeredBy"] == leader, "{pod}: {explained:#}");
+
             let status = replicas.status(&pod).await?;
             let knows = |member: &Value| member["reachable"] == true && member["progress"]["lag"].is_u64();
             ensure!(status["members"].as_array().is_some_and(|all| all.iter().all(knows)), "{pod}: {status:#}");
             ensure!(status["pod"] == pod && (pod == leader || status["leaderStatus"]["pod"] == leader), "{status:#}");
         }
+
         Ok(Some(()))
     };
     replicas.with_logs(eventually("the leader's answer on each replica", LIMIT, agree).await).await
@@ -56,6 +59,7 @@ async fn check_and_explain_work_in_the_controllers_pod(cluster: Arc<Cluster>) ->
     explained(&setup, "unknown", "roleRefused", 1, "denies permission").await?;
     explained(&setup, "missing", "podRefused", 1, "no-such-container").await?;
     explained(&setup, "absent", "notFound", 1, "There is no pod").await?;
+
     let (code, checked) = run(&setup, &["check"]).await?;
     let (errors, warnings) = (findings(&checked, &["error"]), findings(&checked, &["warning"]).join("\n"));
     ensure!(code == 1 && errors.len() == 1, "exit code {code}, {errors:#?}");
@@ -63,6 +67,7 @@ async fn check_and_explain_work_in_the_controllers_pod(cluster: Arc<Cluster>) ->
     ensure!(warnings.contains("commands/missing gets no token"), "{warnings}");
     // Neither command has created a secret_id or restarted the controller.
     ensure!(setup.logins().await?.len() == 1 && setup.secret_ids().await?.is_empty(), "secret_ids were made");
+
     setup.pod("after").create().await?.served().await?;
     Ok(())
 }
@@ -76,6 +81,7 @@ async fn explained(setup: &Setup, name: &str, kind: &str, code: i32, words: &str
         ensure!(json["kind"] == kind, "{json:#}");
         Ok(Some((code, json)))
     });
+
     let (exited, json) = setup.with_logs(found.await).await?;
     let conclusion = json["conclusion"].as_str().unwrap_or_default();
     ensure!(exited == code && conclusion.contains(words), "exit code {exited}: {json:#}");

@@ -25,14 +25,17 @@ async fn a_killed_controller_serves_all_pods_after_restart(cluster: Arc<Cluster>
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("killed") }).await?;
     setup.controller.ready(&cluster).await?;
     let pods = setup.create_pods("web", PODS).await?;
+
     // Some pods are served and others are not: the middle of a delivery.
     eventually("first delivery", LIMIT, || async { Ok((!setup.logins().await?.is_empty()).then_some(())) }).await?;
     setup.controller.kill(&cluster).await?;
+
     // All of them may be served by now. The restarted controller has to serve this one.
     let after = setup.pod("after").create().await?;
     for pod in pods.iter().chain([&after]) {
         pod.served_once().await?;
     }
+
     let logins = setup.logins().await?.len();
     ensure!(logins == PODS + 1, "{logins} logins for {} pods", PODS + 1);
     Ok(())
@@ -59,15 +62,18 @@ async fn refused(cluster: &Arc<Cluster>, plan: Plan) -> Result<usize> {
     wrong.restarted(3).await?;
     setup.pod("good").create().await?.served().await?;
     cluster.delete_pod(setup.name, "wrong").await?;
+
     // At most two per start (Vault 2.0 does not name the role_id as the cause at first), and one for the pod that is
     // served.
     let starts = cluster.starts(setup.name, "wrong", INIT)?;
     let metrics = setup.controller.metrics(cluster).await?;
+
     let series = format!("kubernetesvault_vault_secret_id_requests_total{{approle=\"{}\"}}", setup.name);
     let asked: usize = sample(&metrics, &series).unwrap_or_default();
     let counted = format!("{asked} secret_ids for {starts} starts");
     setup.with_logs(ensured((2..=2 * starts + 1).contains(&asked), counted)).await?;
     ensure!(setup.logins().await?.len() == 1, "a login with a wrong role_id");
+
     let left = setup.secret_ids().await?.len();
     ensure!(left < asked, "{left} of {asked} secret_ids are left: the one that was used as well");
     Ok(left)
@@ -77,6 +83,7 @@ async fn refused(cluster: &Arc<Cluster>, plan: Plan) -> Result<usize> {
 async fn a_replaced_controller_misses_no_pod(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("replaced") }).await?;
     setup.pod("before").create().await?.served().await?;
+
     let old = setup.controller.pod(&cluster).await?;
     let (pods, ()) = tokio::try_join!(
         try_join_all(["one", "two", "three", "four"].map(|name| setup.pod(name).create())),
@@ -85,6 +92,7 @@ async fn a_replaced_controller_misses_no_pod(cluster: Arc<Cluster>) -> Result<()
     for pod in &pods {
         pod.served_once().await?;
     }
+
     ensure!(setup.controller.pod(&cluster).await? != old, "the controller was not replaced");
     ensure!(setup.logins().await?.len() == 5, "one login for each pod");
     ensure!(setup.secret_ids().await?.len() == 5, "one secret_id for each pod");

@@ -16,6 +16,7 @@ testbed::cases! {
 async fn same_named_pods_get_one_token_each(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { watch: Some("~^twins(-too)?$".into()), ..Plan::new("twins") }).await?;
     cluster.namespace("twins-too").await?;
+
     let (one, two) = tokio::try_join!(setup.pod("web").create(), setup.pod("web").namespace("twins-too").create())?;
     let (one_log, two_log) = tokio::try_join!(one.served_once(), two.served_once())?;
     ensure!(field(&one_log, "accessor")? != field(&two_log, "accessor")?, "one token for two pods");
@@ -32,6 +33,7 @@ async fn a_recreated_pod_is_served_again(cluster: Arc<Cluster>) -> Result<()> {
         accessors.push(field(&log, "accessor")?.to_owned());
         cluster.delete_pod(setup.name, "web").await?;
     }
+
     accessors.sort();
     let mut logins = setup.logins().await?;
     logins.sort();
@@ -47,6 +49,7 @@ async fn a_pod_with_a_new_sandbox_is_served_again(cluster: Arc<Cluster>) -> Resu
     let first = pod.served().await?;
     cluster.restart_sandbox(setup.name, "web").await?;
     eventually("second login", LIMIT, || async { Ok((setup.logins().await?.len() == 2).then_some(())) }).await?;
+
     let second = eventually("second token", LIMIT, || async {
         let log = pod.served().await?;
         Ok((field(&log, "accessor")? != field(&first, "accessor")?).then_some(log))

@@ -41,15 +41,18 @@ async fn a_token_with_a_short_period_is_renewed(cluster: Arc<Cluster>) -> Result
         kept = keep_alive(&cluster, &setup.token) => kept.map(|never| match never {})?,
         served = async { setup.pod("before").create().await?.served().await } => served.map(drop)?,
     }
+
     let renewals = async || -> Result<Option<f64>> {
         Ok(sample(&setup.controller.metrics(&cluster).await?, "kubernetesvault_vault_token_renewal_requests_total"))
     };
+
     let enough = renewals().await?.unwrap_or_default() + RENEWALS;
     let counted = eventually("fourth renewal from now on", LIMIT, || async {
         Ok(renewals().await?.filter(|count| *count >= enough))
     });
     setup.with_logs(counted.await).await?;
     setup.pod("after").create().await?.served().await?;
+
     let metrics = setup.controller.metrics(&cluster).await?;
     let failures = sample(&metrics, "kubernetesvault_vault_token_renewal_request_failures_total");
     setup.with_logs(ensured(failures == Some(0.0), format!("{failures:?} renewals failed"))).await
@@ -67,16 +70,19 @@ async fn keep_alive(cluster: &Cluster, token: &str) -> Result<Infallible> {
 async fn a_changed_token_file_is_read_again(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, with_token_file("file")).await?;
     setup.pod("before").create().await?.served().await?;
+
     let next = controller_token(&cluster, setup.name).await?;
     let pod = setup.controller.pod(&cluster).await?;
     let write = async |token: &str| {
         let script = format!("echo {token} > /token/next && mv /token/next /token/vault-token");
         cluster.shell(&setup.controller.namespace, &pod, NAME, &script).await
     };
+
     write("hvs.half-of-a-tok").await?;
     setup.pod("incomplete-file").create().await?.served().await?;
     write(&next).await?;
     cluster.vault.write("auth/token/revoke", &json!({"token": setup.token})).await?;
+
     let revoked = Instant::now();
     setup.pod("after").create().await?.served().await?;
     ensure!(revoked.elapsed() < FILE_NOTICED, "the new file was used after {:?}", revoked.elapsed());
@@ -86,12 +92,16 @@ async fn a_changed_token_file_is_read_again(cluster: Arc<Cluster>) -> Result<()>
 async fn a_service_account_logs_in_and_again(cluster: Arc<Cluster>) -> Result<()> {
     let (name, mount) = ("account", "clusters/e2e");
     set_up_login(&cluster, name, mount).await?;
+
     let mut plan = Plan::new(name);
     plan.vault = json!({"kubernetesAuth": {"mount": mount, "role": NAME}});
+
     let setup = Setup::up(&cluster, plan).await?;
     setup.pod("before").create().await?.served().await?;
+
     let first = controllers_tokens(&cluster, mount).await?;
     ensure!(!first.is_empty(), "the controller's token did not come from a login");
+
     // At the maximum TTL the controller logs in again, and the old token is revoked.
     let replaced = eventually("second login", LIMIT, || async {
         let now = controllers_tokens(&cluster, mount).await?;
@@ -106,29 +116,35 @@ async fn a_service_account_logs_in_and_again(cluster: Arc<Cluster>) -> Result<()
 async fn set_up_login(cluster: &Cluster, name: &str, mount: &str) -> Result<()> {
     let reviewer = format!("{name}-reviewer");
     cluster.namespace(&reviewer).await?;
+
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": reviewer},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "system:auth-delegator"},
         "subjects": [{"kind": "ServiceAccount", "name": "default", "namespace": reviewer}],
     });
     cluster.apply(&binding).await?;
+
     let accounts: Api<ServiceAccount> = Api::namespaced(cluster.client.clone(), &reviewer);
     let request: TokenRequest = serde_json::from_value(json!({"spec": {"audiences": [], "expirationSeconds": 3600}}))?;
     let token = accounts.create_token_request("default", &PostParams::default(), &request).await?;
     let token = token.status.context("a token request without an answer")?.token;
+
     let maps: Api<ConfigMap> = Api::namespaced(cluster.client.clone(), &reviewer);
     let ca = eventually("CA of the cluster", LIMIT, || async {
         let map = maps.get_opt("kube-root-ca.crt").await?;
         Ok(map.and_then(|map| map.data?.remove("ca.crt")))
     })
     .await?;
+
     let vault = &cluster.vault;
     vault.enable_auth(mount, "kubernetes").await?;
+
     let config = json!({
         "kubernetes_host": cluster.bed()?.control_plane().url(), "kubernetes_ca_cert": ca,
         "token_reviewer_jwt": token, "disable_local_ca_jwt": true,
     });
     vault.write(&format!("auth/{mount}/config"), &config).await?;
+
     let role = json!({
         "bound_service_account_names": [NAME], "bound_service_account_namespaces": [format!("{name}-system")],
         "token_policies": [controller_policy(name)], "token_ttl": "10s", "token_max_ttl": MAX_TTL,

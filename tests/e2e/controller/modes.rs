@@ -19,10 +19,12 @@ async fn a_pod_holds_a_token_that_reads_a_secret(cluster: Arc<Cluster>) -> Resul
     let log = pod.served_once().await?;
     ensure!(field(&log, "lease duration")? == "21600 s", "{log}");
     ensure!(setup.logins().await? == [field(&log, "accessor")?], "{log}");
+
     let note = pod.event("SecretIdDelivered").await?;
     ensure!(note.contains("took its secret_id"), "{note}");
     // Each secret_id allows one login, and no other was issued.
     ensure!(setup.secret_ids().await?.is_empty(), "secret_ids are left");
+
     let metrics = setup.controller.metrics(&cluster).await?;
     for line in [
         "kubernetesvault_server_secret_pushes_total{approle=\"token\"} 1",
@@ -30,12 +32,14 @@ async fn a_pod_holds_a_token_that_reads_a_secret(cluster: Arc<Cluster>) -> Resul
     ] {
         ensure!(metrics.contains(line), "no {line} in\n{metrics}");
     }
+
     Ok(())
 }
 
 async fn main_job_in_three_modes(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { policy: Policy::Reference, ..Plan::new("modes") }).await?;
     let token = setup.pod("token").authenticating().create().await?;
+
     let secret_id = setup.pod("secret-id").init_env("RETRIEVE_TOKEN", "false").create().await?;
     let wrapped = setup.pod("wrapped").init_env("RETRIEVE_TOKEN", "FALSE").init_env("UNWRAP_SECRET", "false");
     let wrapped = wrapped.create().await?;
@@ -43,6 +47,7 @@ async fn main_job_in_three_modes(cluster: Arc<Cluster>) -> Result<()> {
     for (log, file) in logs.iter().zip(["vault-token", "vault-secret-id", "vault-wrapped-secret-id"]) {
         ensure!(log.lines().next().is_some_and(|line| line.ends_with(&format!(": {file}"))), "{log}");
     }
+
     ensure!(setup.logins().await?.len() == 3, "each application logs in once");
     ensure!(setup.secret_ids().await?.is_empty(), "secret_ids are left");
     Ok(())

@@ -31,6 +31,7 @@ async fn main_job_begins_in_a_quiet_cluster(cluster: Arc<Cluster>) -> Result<()>
     let feed = Feed::new(cluster.client.clone(), NamespaceFilter::One("quiet".into()));
     let listed = feed.events().any(async |event| matches!(event, PodEvent::Synced));
     let _ = tokio::time::timeout(LIMIT, listed).await;
+
     let health = feed.health();
     ensure!(health.fresh(), "a replica would not be ready: {:?}", health.last_error());
     Ok(())
@@ -39,28 +40,36 @@ async fn main_job_begins_in_a_quiet_cluster(cluster: Arc<Cluster>) -> Result<()>
 async fn pods_wait_while_vault_is_sealed(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("sealed") }).await?;
     setup.pod("before").create().await?.served().await?;
+
     let vault = cluster.bed()?.vault()?;
     vault.seal().await?;
+
     let since = Instant::now();
     let waiting = async {
         let pods = try_join_all(["one", "two", "three", "four", "five"].map(|name| setup.pod(name).create())).await?;
         for pod in &pods {
             pod.event_saying("VaultUnavailable", "sealed").await?;
         }
+
         // A sealed Vault must not block a rollout.
         setup.controller.ready(&cluster).await?;
         tokio::time::sleep(SEALED.saturating_sub(since.elapsed())).await;
+
         for pod in &pods {
             pod.waiting().await?;
         }
+
         anyhow::Ok(pods)
     };
+
     let pods = waiting.await;
     vault.unseal().await?;
+
     for pod in &pods? {
         pod.served_once().await?;
         pod.event("SecretIdDelivered").await?;
     }
+
     ensure!(setup.logins().await?.len() == 6, "one login for each pod");
     ensure!(setup.secret_ids().await?.len() == 6, "one secret_id for each pod");
     Ok(())
@@ -69,8 +78,10 @@ async fn pods_wait_while_vault_is_sealed(cluster: Arc<Cluster>) -> Result<()> {
 async fn pods_wait_while_vault_does_not_answer(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("paused")).await?;
     setup.pod("before").create().await?.served().await?;
+
     let vault = cluster.bed()?.vault()?;
     vault.pause().await?;
+
     let waiting = async {
         let pod = setup.pod("after").create().await?;
         pod.waiting().await?;
@@ -79,6 +90,7 @@ async fn pods_wait_while_vault_does_not_answer(cluster: Arc<Cluster>) -> Result<
         ensure!(since.elapsed() < TIMEOUT_REPORTED, "the Event came after {:?}", since.elapsed());
         anyhow::Ok(pod)
     };
+
     let pod = waiting.await;
     vault.resume().await?;
     pod?.served_once().await?;
@@ -88,10 +100,12 @@ async fn pods_wait_while_vault_does_not_answer(cluster: Arc<Cluster>) -> Result<
 
 async fn a_ca_bundle_reaches_the_pod_and_verifies_vault(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(cluster.vault.for_pods.starts_with("https://"), "this Vault does not serve TLS");
+
     let setup = Setup::up(&cluster, Plan::new("bundle")).await?;
     let log = setup.pod("web").create().await?.served().await?;
     ensure!(field(&log, "CA bundle")? == "ca.crt", "{log}");
     ensure!(field(&log, "Vault")? == cluster.vault.for_pods, "{log}");
+
     let bundle = cluster.shell_file(setup.name, "web", "ca.crt").await?;
     ensure!(Some(bundle.trim()) == cluster.vault.ca.as_deref().map(str::trim), "another bundle: {bundle}");
     Ok(())

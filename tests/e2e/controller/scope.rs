@@ -17,14 +17,18 @@ async fn a_regular_expression_selects_namespaces(cluster: Arc<Cluster>) -> Resul
     // The match ignores case and is not anchored.
     let plan = Plan { watch: Some("~^TEAM-".into()), ..Plan::new("scope") };
     let setup = Setup::up(&cluster, plan).await?;
+
     for namespace in ["team-red", "team-blue", "other-team-x"] {
         cluster.namespace(namespace).await?;
     }
+
     let outside = setup.pod("web").namespace("other-team-x").create().await?;
     outside.waiting().await?;
+
     for namespace in ["team-red", "team-blue"] {
         setup.pod("web").namespace(namespace).create().await?.served().await?;
     }
+
     // This pod is the oldest and still waits; no secret_id was issued for it.
     let pod = serde_json::to_value(cluster.pods("other-team-x").get("web").await?)?;
     ensure!(pod["status"]["phase"] == "Pending", "a pod outside of the watched namespaces was served");
@@ -40,6 +44,7 @@ async fn a_plain_namespace_needs_a_role_only(cluster: Arc<Cluster>) -> Result<()
     let pod = setup.pod("web").create().await?;
     pod.served().await?;
     pod.event("SecretIdDelivered").await?;
+
     let log = setup.controller.logs(&cluster).await?;
     ensure!(!log.to_lowercase().contains("forbidden"), "{log}");
     Ok(())
@@ -50,6 +55,7 @@ async fn missing_event_rights_cause_one_warning(cluster: Arc<Cluster>) -> Result
     for name in ["one", "two", "three"] {
         setup.pod(name).create().await?.served().await?;
     }
+
     // The controller confirms a 403 after some seconds.
     let log = eventually("warning about Events", LIMIT, || async {
         let log = setup.controller.logs(&cluster).await?;
@@ -58,8 +64,10 @@ async fn missing_event_rights_cause_one_warning(cluster: Arc<Cluster>) -> Result
     let log = log.await?;
     let warnings = log.lines().filter(|line| line.contains("Events cannot be written")).count();
     ensure!(warnings == 1, "{warnings} warnings in\n{log}");
+
     for name in ["one", "two", "three"] {
         ensure!(cluster.events(setup.name, name).await?.is_empty(), "an Event without the right to write it");
     }
+
     Ok(())
 }

@@ -31,19 +31,24 @@ async fn the_example_with_an_external_ca_works(cluster: Arc<Cluster>) -> Result<
     let name = "secured-files";
     let operator = Operator::new(&cluster, name)?;
     operator.run(EXTERNAL_CA_SCRIPT).await?;
+
     let ca = operator.read("ca.crt")?;
     operator.run(EXTERNAL_CA_SCRIPT).await?;
     ensure!(operator.read("ca.crt")? == ca, "a renewal has replaced the CA");
+
     let volume = SecretVolume::new(&cluster, name)?;
     let mut files = Vec::new();
     for file in ["ca.crt", "metrics.crt", "metrics.key", "peer.crt", "peer.key"] {
         files.push((file, operator.read(file)?));
     }
+
     files.push(("vault-ca.crt", cluster.vault.ca.clone().context("Vault without TLS")?));
     volume.swap(&files.iter().map(|(name, content)| (*name, content.as_str())).collect::<Vec<_>>())?;
+
     let mut plan = configured(name, EXTERNAL_CA)?;
     // Instead of the example's Secret.
     volume.mount(&mut plan, "/tls");
+
     let own = Pair { certificate: operator.read("prometheus.crt")?, key: operator.read("prometheus.key")? };
     works(&cluster, plan, &ca, &own).await
 }
@@ -56,13 +61,16 @@ async fn the_example_with_vault_as_the_ca_works(cluster: Arc<Cluster>) -> Result
     operator
         .run("vault secrets enable -max-lease-ttl=87600h pki; vault write pki/config/ca pem_bundle=@bundle.pem")
         .await?;
+
     for script in ["setup.sh", "pki.sh --use-existing-mount"] {
         operator.run(&format!(r#"sh "$REPOSITORY"/deploy/vault/{script}"#)).await?;
     }
+
     operator.run(&block(PAGE, "vault-ca")?).await?;
     let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };
     let tls = block(PAGE, "vault-ca-tls")?.replace("FINGERPRINT", operator.read("fingerprint")?.trim());
     plan.vault["tls"] = serde_yaml::from_str(&tls)?;
+
     let pki = VaultPki { mount: "pki".to_owned() };
     let own = pki.issue(&cluster.vault, "prometheus").await?;
     works(&cluster, plan, &pki.ca(&cluster.vault).await?, &own).await
@@ -74,6 +82,7 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
     replicas.settled(3).await?;
     replicas.serve_new_pods("web", 2).await?;
     replicas.setup.pod("proven").authenticating().create().await?.served().await?;
+
     for pod in replicas.pods().await? {
         let ip = replicas.network(&pod)?.ip.into();
         let found = eventually("metrics page over TLS", LIMIT, || async {
@@ -83,6 +92,7 @@ async fn works(cluster: &Arc<Cluster>, plan: Plan, ca: &str, own: &Pair) -> Resu
         ensure!(page.contains("kubernetesvault_build_info"), "{page}");
         ensure!(scrape(ip, ca, None).await.is_err(), "{pod} serves a client without a certificate");
     }
+
     Ok(())
 }
 
@@ -100,6 +110,7 @@ impl Operator {
         let folder = bed.directory().join(name);
         std::fs::create_dir_all(&folder)?;
         std::fs::write(folder.join("vault-ca.pem"), cluster.vault.ca.as_deref().unwrap_or_default())?;
+
         let vault = bed.vault()?;
         let client = vault.program().parent().map(Path::to_path_buf).context("Vault's program is nowhere")?;
         Ok(Self { name, folder, address: vault.address().to_owned(), client })
@@ -119,6 +130,7 @@ impl Operator {
             .env("VAULT_CACERT", self.folder.join("vault-ca.pem"))
             .output()
             .await?;
+
         let stderr = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "the commands end with {}: {stderr}\n{commands}", output.status);
         Ok(())

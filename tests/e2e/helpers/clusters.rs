@@ -92,6 +92,7 @@ impl Pools {
             };
             return runner.add_ignored(name, &needs);
         }
+
         let pool = if on == On::Breakable { self.breakable } else { self.shared };
         runner.add(name, pool, access, move |cluster| case(cluster.clone()));
     }

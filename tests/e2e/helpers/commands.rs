@@ -9,6 +9,7 @@ use support::installation::setup::Setup;
 pub(crate) async fn run(setup: &Setup, command: &[&str]) -> Result<(i32, Value)> {
     let (cluster, namespace) = (&setup.cluster, setup.controller.namespace.as_str());
     let pod = setup.controller.pod(cluster).await?;
+
     let config = "--config=/kubernetes-vault/kubernetes-vault.yml";
     let whole = [&["kubernetes-vault"], command, &["--output=json", config]].concat();
     let output = cluster.exec(namespace, &pod, NAME, &whole).await?;

@@ -16,6 +16,7 @@ pub(crate) fn configured(name: &'static str, config_map: &str) -> Result<Plan> {
     let mut plan = Plan::new(name);
     plan.vault = example["vault"].take();
     ensure!(plan.vault["token"] == "$VAULT_TOKEN", "the example takes its token from somewhere else");
+
     (plan.raft, plan.prometheus) = (example["raft"].take(), example["prometheus"].take());
     Ok(plan)
 }
@@ -29,6 +30,7 @@ pub(crate) fn with_token_file(name: &'static str) -> Plan {
         "command": ["/bin/sh", "-c", "printf '%s\\n' \"$VAULT_TOKEN\" > /token/vault-token"],
         "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
     });
+
     Plan {
         vault: json!({"tokenFile": "/token/vault-token"}),
         volumes: vec![json!({"name": "token", "emptyDir": {"medium": "Memory"}})],

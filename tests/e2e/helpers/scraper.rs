@@ -60,10 +60,12 @@ impl FileCa {
         for name in names {
             params.subject_alt_names.push(SanType::DnsName((*name).try_into()?));
         }
+
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let now = rcgen::date_time_ymd(1970, 1, 1)
             + Duration::try_from(Timestamp::now().duration_since(Timestamp::UNIX_EPOCH))?;
         (params.not_before, params.not_after) = (now - Duration::from_secs(5), now + life);
+
         let key = KeyPair::generate()?;
         let certificate = params.signed_by(&key, &self.0)?.pem();
         Ok(Pair { certificate, key: key.serialize_pem() })
@@ -135,6 +137,7 @@ impl SecretVolume {
         self.version.set(self.version.get() + 1);
         let version = format!("..v{}", self.version.get());
         fs::create_dir(self.at.join(&version))?;
+
         for (name, content) in files {
             fs::write(self.at.join(&version).join(name), content)?;
             let link = self.at.join(name);
@@ -142,6 +145,7 @@ impl SecretVolume {
                 std::os::unix::fs::symlink(format!("..data/{name}"), link)?;
             }
         }
+
         let new = self.at.join("..data_tmp");
         std::os::unix::fs::symlink(&version, &new)?;
         fs::rename(new, self.at.join("..data"))?;
@@ -156,6 +160,7 @@ pub(crate) async fn scrape(ip: IpAddr, ca: &str, own: Option<&Pair>) -> Result<(
     for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
         roots.add(certificate?)?;
     }
+
     let builder = ClientConfig::builder_with_provider(Arc::new(testbed::tls_provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots);
@@ -167,6 +172,7 @@ pub(crate) async fn scrape(ip: IpAddr, ca: &str, own: Option<&Pair>) -> Result<(
             builder.with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(pair.key.as_bytes())?)?
         }
     };
+
     let exchange = async {
         let stream = TcpStream::connect((ip, PORT)).await.context("no connection")?;
         let connector = TlsConnector::from(Arc::new(config));
@@ -174,6 +180,7 @@ pub(crate) async fn scrape(ip: IpAddr, ca: &str, own: Option<&Pair>) -> Result<(
         let shown = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).context("nothing shown")?;
         let shown = shown.to_vec();
         stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: kubernetes-vault\r\nConnection: close\r\n\r\n").await?;
+
         let mut page = String::new();
         // rustls reports a connection that ends without close_notify as an error.
         stream.read_to_string(&mut page).await.context("no page")?;

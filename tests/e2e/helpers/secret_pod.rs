@@ -35,11 +35,13 @@ impl<'a> SecretPod<'a> {
             "name": APP, "image": "busybox", "command": ["sleep", "86400"], "env": [],
             "volumeMounts": [{"name": "secrets", "mountPath": "/vault/secrets", "readOnly": true}],
         }]);
+
         for name in ["secrets", "env"] {
             push(&mut spec["volumes"], json!({"name": name, "emptyDir": {"medium": "Memory"}}));
             let mount = json!({"name": name, "mountPath": format!("/vault/{name}")});
             push(&mut spec["initContainers"][0]["volumeMounts"], mount);
         }
+
         Ok(Self { setup, name: workload.name.clone(), object, variables: String::new() }.env("SECRET_FILES", files))
     }
 
@@ -132,6 +134,7 @@ impl<'a> SecretPod<'a> {
             self.name,
             self.log(INIT).await?
         );
+
         self.has_no_files()?;
         Ok(exit["message"].as_str().unwrap_or_default().to_owned())
     }
@@ -143,6 +146,7 @@ impl<'a> SecretPod<'a> {
             files.retain(|name| name != "ca.crt");
             ensure!(files.is_empty(), "{}: the volume {volume} has {files:?}", self.name);
         }
+
         Ok(())
     }
 

@@ -35,6 +35,7 @@ impl UnauthorizedPeers {
             let scope = Scope { namespace, service, cluster: String::new() };
             ClusterIdentity::derive(&scope, &SecretString::from(token), None)
         };
+
         let valid = identity(namespace, token)?;
         let certified = |identity: &ClusterIdentity| trusting_any(ClientConfig::clone(&identity.client(channel)));
         let others = vec![
@@ -55,11 +56,13 @@ impl UnauthorizedPeers {
             let (key, mut params, mut config) =
                 (KeyPair::generate()?, CertificateParams::default(), self.valid.clone());
             params.subject_alt_names.push(name);
+
             let chain = vec![params.signed_by(&key, &ca)?.into()];
             let certified = CertifiedKey::from_der(chain, key.into(), &testbed::tls_provider())?;
             config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
             self.others.push((shows, config));
         }
+
         Ok(ca.pem())
     }
 
@@ -76,6 +79,7 @@ impl UnauthorizedPeers {
         for (shows, config) in &self.others {
             let stream = TcpStream::connect((address, port)).await?;
             let connector = TlsConnector::from(Arc::new(config.clone()));
+
             // With TLS 1.3 the client's handshake succeeds before the server rejects its certificate.
             let connected = timeout(CLOSE_LIMIT, connector.connect(ClusterIdentity::server_name(), stream)).await?;
             let mut stream = connected.with_context(|| format!("port {port}, {shows}"))?;
@@ -84,6 +88,7 @@ impl UnauthorizedPeers {
             let ended = ended.with_context(|| format!("port {port} does not close a connection with {shows}"))?;
             ensure!(ended.is_err() && answer.is_empty(), "port {port} answered {answer:?} to a client with {shows}");
         }
+
         Ok(())
     }
 
@@ -100,16 +105,21 @@ impl UnauthorizedPeers {
                     break;
                 }
             }
+
             recorded
         });
+
         let answers = tokio::spawn(async move { copy(&mut from, &mut client_answers).await });
         let connector = TlsConnector::from(Arc::new(self.valid.clone()));
         let valid = timeout(CLOSE_LIMIT, connector.connect(ClusterIdentity::server_name(), near)).await?;
         drop(valid.with_context(|| format!("port {port} rejects a peer"))?);
+
         let recorded = forwards.await?;
         answers.abort();
+
         let mut thief = TcpStream::connect((address, port)).await?;
         thief.write_all(&recorded).await?;
+
         let ended = timeout(CLOSE_LIMIT, thief.read_to_end(&mut Vec::new())).await;
         ended.with_context(|| format!("port {port} does not close a connection with a replayed handshake"))?.ok();
         Ok(())

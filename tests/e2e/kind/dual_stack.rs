@@ -17,9 +17,11 @@ async fn replicas_and_pods_connect_over_ipv6(cluster: Arc<Cluster>) -> Result<()
     let replicas = Replicas::up(&cluster, Plan::new("ipv6")).await?;
     replicas.settled(3).await?;
     replicas.serve_new_pods("web", PODS).await?;
+
     for pod in cluster.pods(replicas.setup.name).list(&kube::api::ListParams::default()).await? {
         let address = pod.status.and_then(|status| status.pod_ip).context("a pod without an address")?;
         ensure!(address.contains(':'), "the first address of a pod is {address}: this case would prove nothing");
     }
+
     replicas.served_once(PODS).await
 }

@@ -34,26 +34,34 @@ async fn replicas_read_their_certificates_from_a_secret(cluster: Arc<Cluster>) -
     let made =
         script.args(["-c", EXTERNAL_CA_SCRIPT]).env("NAMESPACE", &system).current_dir(folder.path()).output().await?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+
     let mut files = Map::new();
     for file in FILES {
         files.insert(file.to_owned(), json!(std::fs::read_to_string(folder.path().join(file))?));
     }
+
     files.insert("vault-ca.crt".to_owned(), files["ca.crt"].clone());
     cluster.namespace(&system).await?;
+
     let meta = json!({"name": "kubernetes-vault-tls", "namespace": system});
     cluster.apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": files})).await?;
+
     for object in documents(PRIORITY_CLASS)? {
         cluster.apply(&object).await?;
     }
+
     let set = documents(STATEFUL_SET)?.pop().context("no StatefulSet")?;
     let mut plan = Plan { replicas: Some(vec![set]), ..configured(name, EXTERNAL_CA)? };
     // The Vault beside kind serves plain HTTP. The testbed's case for this example covers Vault's TLS.
     plan.vault["tls"]["required"] = false.into();
+
     let replicas = Replicas::up(&cluster, plan).await?;
     replicas.settled(3).await?;
+
     let running = replicas.setup.controller.pods(&cluster).await?;
     let nodes: BTreeSet<_> = running.iter().filter_map(|pod| pod.spec.as_ref()?.node_name.as_deref()).collect();
     ensure!(nodes.len() == 3, "three replicas are on {nodes:?}");
+
     replicas.serve_new_pods("web", PODS).await?;
     replicas.served_once(PODS).await
 }

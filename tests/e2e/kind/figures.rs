@@ -30,16 +30,19 @@ testbed::cases! {
 async fn a_pod_gets_its_token_within_the_promised_time(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("figures")).await?;
     setup.controller.ready(&cluster).await?;
+
     let (mut starts, mut inits) = (Vec::new(), Vec::new());
     for index in 0..PODS {
         let created = Timestamp::now();
         let pod = setup.pod(&format!("web-{index}")).create().await?;
         pod.served_once().await?;
+
         let (ran, init) = times(&cluster, &pod.namespace, &pod.name, created).await?;
         starts.push(ran);
         inits.push(init);
         cluster.delete_pod(setup.name, &pod.name).await?;
     }
+
     let version = cluster.client.apiserver_version().await?;
     let minor: u32 = version.minor.trim_end_matches('+').parse().context("the API server's minor version")?;
     let init_ms = if minor < 36 { INIT_BEFORE_1_36_MS } else { INIT_MS };
@@ -48,11 +51,13 @@ async fn a_pod_gets_its_token_within_the_promised_time(cluster: Arc<Cluster>) ->
         Row { name: "kind_init_p50_ms", value: median(&mut inits)?, target: init_ms },
     ];
     write(&rows)?;
+
     for row in &rows {
         let Row { name, value, target } = row;
         eprintln!("{name} = {value} ms (at most {target})");
         ensure!(*value <= target * SLACK, "{name} is {value} ms instead of {target}");
     }
+
     Ok(())
 }
 
@@ -66,11 +71,13 @@ async fn times(cluster: &Cluster, namespace: &str, name: &str, created: Timestam
         let printed = cluster.nodes()?.run(node, &["crictl", "inspect", "--output", "json", &id]).await?;
         serde_json::from_str(&printed).context("crictl's answer")
     };
+
     let (app, init) = (inspect(APP).await?, inspect(INIT).await?);
     let time = |inspected: &Value, key: &str| -> Result<Timestamp> {
         let text = inspected["status"][key].as_str().with_context(|| format!("no {key}"))?;
         text.parse().with_context(|| format!("{key} {text}"))
     };
+
     let ms = |from: Timestamp, to: Timestamp| to.duration_since(from).as_secs_f64() * 1_000.0;
     Ok((ms(created, time(&app, "startedAt")?), ms(time(&init, "startedAt")?, time(&init, "finishedAt")?)))
 }
@@ -95,8 +102,10 @@ fn write(rows: &[Row]) -> Result<()> {
             json!({"name": name, "value": value, "unit": "ms", "target": target, "met": value <= target})
         })
         .collect();
+
     let directory = target_directory();
     std::fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+
     let path = directory.join("bench-kind.json");
     std::fs::write(&path, serde_json::to_string_pretty(&rows)? + "\n")
         .with_context(|| format!("cannot write {}", path.display()))

@@ -31,11 +31,13 @@ testbed::cases! {
 async fn the_go_versions_quick_start_runs_unchanged(cluster: Arc<Cluster>) -> Result<()> {
     let pki = VaultPki::mount(&cluster.vault, "quick-start-pki".to_owned()).await?;
     pki.role(&cluster.vault, "kubernetes-vault").await?;
+
     let mut config = CONFIG_MAP.to_owned();
     for (placeholder, value) in USER_VALUES.into_iter().zip([&cluster.vault.for_pods, &pki.mount]) {
         ensure!(config.contains(placeholder), "deploy/reference names no {placeholder}");
         config = config.replace(placeholder, value);
     }
+
     let plan = Plan {
         replicas: Some([documents(RBAC)?, documents(SERVICE)?, documents(&config)?, documents(DEPLOYMENT)?].concat()),
         // The controller serves its own namespace.
@@ -44,9 +46,11 @@ async fn the_go_versions_quick_start_runs_unchanged(cluster: Arc<Cluster>) -> Re
         rules: pki.rule("kubernetes-vault"),
         ..Plan::new("quick-start")
     };
+
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(REPLICAS).await?;
     replicas.serve_new_pods("first", PODS).await?;
+
     let path = format!("/api/v1/namespaces/{}/pods/https:{leader}:443/proxy/metrics", replicas.namespace());
     let scraped = eventually("metrics page on 443", LIMIT, || async {
         let request = http::Request::get(&path).body(Vec::new())?;

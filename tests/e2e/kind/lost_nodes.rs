@@ -32,6 +32,7 @@ testbed::cases! {
 async fn pods_get_one_token_while_a_node_is_drained(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan::new("drain")).await?;
     let (_, node) = leader_on_a_worker(&replicas, &cluster).await?;
+
     let pod = replicas.setup.pod("web").object()?;
     let labels = json!({"app": "web"});
     let deployment = json!({
@@ -44,6 +45,7 @@ async fn pods_get_one_token_while_a_node_is_drained(cluster: Arc<Cluster>) -> Re
         },
     });
     cluster.apply(&deployment).await?;
+
     // At least one pod on the node waits for its secret_id or has just got it.
     let pods = cluster.pods(replicas.setup.name);
     eventually("init container on the node", LIMIT, || async {
@@ -52,10 +54,12 @@ async fn pods_get_one_token_while_a_node_is_drained(cluster: Arc<Cluster>) -> Re
     })
     .await?;
     cordon(&cluster, &node, true).await?;
+
     let moved = async {
         for namespace in [replicas.setup.name, replicas.namespace()] {
             evict_from(&cluster, namespace, &node).await?;
         }
+
         eventually("all pods ready elsewhere", LIMIT, || async {
             let all = pods.list(&ListParams::default()).await?.items;
             let there = all.iter().filter(|pod| is_running(pod) && node_of(pod).is_ok_and(|on| on != node)).count();
@@ -63,12 +67,15 @@ async fn pods_get_one_token_while_a_node_is_drained(cluster: Arc<Cluster>) -> Re
         })
         .await
     };
+
     let moved = moved.await;
     cordon(&cluster, &node, false).await?;
     replicas.with_logs(moved).await?;
+
     for pod in pods.list(&ListParams::default()).await?.items {
         replicas.setup.pod(&pod.name_any()).served_once().await?;
     }
+
     // Evicted pods may have logged in before: at most as many as were on one node.
     let logins = replicas.setup.logins().await?.len();
     ensure!((PODS..=2 * PODS).contains(&logins), "{logins} logins for {PODS} pods, some of them evicted");
@@ -81,8 +88,10 @@ async fn deliveries_continue_when_the_leaders_node_fails(cluster: Arc<Cluster>) 
     let other = other_worker(&cluster, &node).await?;
     create_on(&replicas, &cluster, "before", &other).await?;
     replicas.setup.pod("before").served().await?;
+
     let nodes = cluster.nodes()?;
     nodes.power_off(&node).await?;
+
     let at = Instant::now();
     let served = async {
         create_on(&replicas, &cluster, "after", &other).await?;
@@ -91,11 +100,13 @@ async fn deliveries_continue_when_the_leaders_node_fails(cluster: Arc<Cluster>) 
     let served = served.await;
     let took = at.elapsed();
     let led = replicas.led_without(&[&leader]).await;
+
     nodes.power_on(&node).await?;
     replicas.with_logs(served).await?;
     led?;
     check_duration("a node's loss to the token of a pod that came after it", took, NODE_LOST)?;
     replicas.setup.pod("after").took_one_push().await?;
+
     // The node restarts its containers: three voters again, and a pod on it is served.
     eventually("node that is ready again", LIMIT, || async { Ok(is_ready(&cluster, &node).await?.then_some(())) })
         .await?;
@@ -114,8 +125,10 @@ async fn leader_on_a_worker(replicas: &Replicas, cluster: &Cluster) -> Result<(S
         if !node.ends_with(CONTROL_PLANE) {
             return Ok((leader, node));
         }
+
         cluster.delete_pod_gracefully(replicas.namespace(), &leader).await?;
     }
+
     bail!("the leader stays on the control plane's node")
 }
 
@@ -153,6 +166,7 @@ async fn evict_from(cluster: &Cluster, namespace: &str, node: &str) -> Result<()
         })
         .await?;
     }
+
     Ok(())
 }
 

@@ -28,6 +28,7 @@ async fn all_pods_run_in_restricted_namespaces(cluster: Arc<Cluster>) -> Result<
         let namespaces: Api<Namespace> = Api::all(cluster.client.clone());
         namespaces.patch(&namespace, &PatchParams::default(), &Patch::Merge(&labels)).await?;
     }
+
     let replicas = Replicas::up(&cluster, Plan::new(name)).await?;
     replicas.settled(3).await?;
     replicas.setup.pod("web").create().await?.served_once().await?;
@@ -63,6 +64,7 @@ async fn a_job_and_a_native_sidecar_get_a_token(cluster: Arc<Cluster>) -> Result
         Ok((status.succeeded == Some(2)).then_some(()))
     });
     setup.with_logs(done.await).await?;
+
     let secret = format!("Read secret/data/{}/greeting:", setup.name);
     for container in ["sidecar", APP] {
         let what = format!("secret in the log of {container}");
@@ -72,6 +74,7 @@ async fn a_job_and_a_native_sidecar_get_a_token(cluster: Arc<Cluster>) -> Result
         });
         setup.with_logs(read.await).await?;
     }
+
     let logins = setup.logins().await?.len();
     ensure!(logins == 3, "{logins} logins of two completions and a pod with a sidecar");
     ensure!(setup.secret_ids().await?.is_empty(), "secret_ids are left");
@@ -82,6 +85,7 @@ async fn a_job_and_a_native_sidecar_get_a_token(cluster: Arc<Cluster>) -> Result
 async fn same_named_stateful_sets_get_one_token_per_pod(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { watch: Some("~^sets(-too)?$".into()), ..Plan::new("sets") }).await?;
     cluster.namespace("sets-too").await?;
+
     for namespace in ["sets", "sets-too"] {
         let pod = setup.pod("db").namespace(namespace).object()?;
         let labels = json!({"app": "db"});
@@ -96,6 +100,7 @@ async fn same_named_stateful_sets_get_one_token_per_pod(cluster: Arc<Cluster>) -
         });
         cluster.apply(&set).await?;
     }
+
     let mut accessors = Vec::new();
     for namespace in ["sets", "sets-too"] {
         for name in ["db-0", "db-1"] {
@@ -103,7 +108,9 @@ async fn same_named_stateful_sets_get_one_token_per_pod(cluster: Arc<Cluster>) -
             accessors.push(field(&pod.served_once().await?, "accessor")?.to_owned());
         }
     }
+
     cluster.delete_pod_gracefully("sets", "db-0").await?;
+
     let again = eventually("token of the new db-0", LIMIT, || async {
         let log = setup.pod("db-0").served().await?;
         let accessor = field(&log, "accessor")?.to_owned();
@@ -112,6 +119,7 @@ async fn same_named_stateful_sets_get_one_token_per_pod(cluster: Arc<Cluster>) -
     let again = setup.with_logs(again.await).await?;
     accessors.push(again);
     accessors.sort();
+
     let mut logins = setup.logins().await?;
     logins.sort();
     ensure!(accessors == logins, "tokens {accessors:?}, logins {logins:?}");
@@ -123,12 +131,14 @@ async fn a_pod_on_its_nodes_network_is_served_and_warned(cluster: Arc<Cluster>) 
     let setup = Setup::up(&cluster, Plan::new("host")).await?;
     let mut pod = setup.pod("web").object()?;
     pod["spec"]["hostNetwork"] = json!(true);
+
     // Kubernetes requires this of pods with host networking, and only defaults it on `create`.
     for container in pod["spec"]["initContainers"].as_array_mut().into_iter().flatten() {
         for port in container["ports"].as_array_mut().into_iter().flatten() {
             port["hostPort"] = port["containerPort"].clone();
         }
     }
+
     cluster.apply(&pod).await?;
     let pod = setup.pod("web");
     pod.served_once().await?;

@@ -24,21 +24,28 @@ async fn an_update_keeps_the_storage_of_an_earlier_version(cluster: Arc<Cluster>
     // A hostPath belongs to root.
     spec["securityContext"]["runAsNonRoot"] = json!(false);
     spec["securityContext"]["runAsUser"] = json!(0);
+
     // Storage is on a node, so all pods run there.
     let node = node(&cluster).await?;
     spec["nodeSelector"] = json!({"kubernetes.io/hostname": node});
+
     // No pod starts before the old image is set.
     set["spec"]["replicas"] = json!(0);
+
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("upgrade") }).await?;
     replicas.patch_strategic("StatefulSet", &of_image(EARLIER)).await?;
     replicas.settled(REPLICAS).await?;
+
     let before = replicas.nodes().await?;
     replicas.serve_new_pods("before", PODS).await?;
+
     let old = replicas.uids().await?;
     replicas.patch_strategic("StatefulSet", &of_image(&image("controller"))).await?;
     replicas.replaced(&old).await?;
+
     let after = replicas.nodes().await?;
     ensure!(before == after, "the storage was not taken over: {before:?}, then {after:?}");
+
     replicas.serve_new_pods("after", PODS).await?;
     replicas.served_once(2 * PODS).await
 }

@@ -29,6 +29,7 @@ async fn a_replica_with_damaged_storage_does_not_start(cluster: Arc<Cluster>) ->
     let replicas = Replicas::up(&cluster, plan).await?;
     let victim = replicas.settled(3).await?;
     let nodes = replicas.nodes().await?;
+
     let storage = cluster.bed()?.node_of(replicas.namespace(), &victim)?.host_path(&format!("{DIRECTORY}/{victim}"))?;
     damage(&storage)?;
     replicas.signal(&victim, Signal::KILL)?;
@@ -51,6 +52,7 @@ fn damage(storage: &Path) -> Result<()> {
     let file = File::options().read(true).write(true).open(&log)?;
     let mut byte = [0];
     ensure!(file.read_at(&mut byte, PLACE)? == 1, "{} is empty", log.display());
+
     file.write_all_at(&[byte[0] ^ 1], PLACE)?;
     Ok(())
 }

@@ -49,6 +49,7 @@ async fn killed(replicas: &Replicas) -> Result<()> {
     let log = replicas.log_file(&leader)?;
     let mut pods = replicas.setup.create_pods("killed", PODS).await?;
     eventually("first delivery", LIMIT, || async { Ok((!replicas.deliveries()?.is_empty()).then_some(())) }).await?;
+
     let at = Timestamp::now();
     replicas.signal(&leader, Signal::KILL)?;
     pods.extend(replicas.setup.create_pods("killed-after", AFTERWARDS).await?);
@@ -62,9 +63,11 @@ async fn killed(replicas: &Replicas) -> Result<()> {
 async fn isolated(replicas: &Replicas) -> Result<()> {
     let leader = replicas.settled(3).await?;
     let log = replicas.log_file(&leader)?;
+
     let pods = replicas.setup.create_pods("parted", PODS).await?;
     pods[0].served().await?;
     replicas.isolate(&leader).await?;
+
     let at = Timestamp::now();
     let went_on = async {
         check_duration("cut to the next leader", replicas.taken_over(at, &log).await?, PARTED)?;
@@ -73,10 +76,13 @@ async fn isolated(replicas: &Replicas) -> Result<()> {
     let went_on = went_on.await;
     let own: Vec<Timestamp> =
         replicas.deliveries()?.iter().filter(|one| one.file == log && one.at > at).map(|one| one.at).collect();
+
     replicas.heal(&leader).await?;
     went_on?;
+
     let late = own.iter().filter(|own| own.duration_since(at).unsigned_abs() > LAST_ANSWER).count();
     ensure!(late == 0, "the leader that was cut off went on to push: {own:?}, cut at {at}");
+
     replicas.settled(3).await?;
     replicas.served_once(PODS + AFTERWARDS + PODS).await
 }
@@ -87,6 +93,7 @@ async fn stopped(replicas: &Replicas) -> Result<()> {
     let log = replicas.log_file(&leader)?;
     let cluster = &replicas.setup.cluster;
     let vault: SocketAddr = cluster.vault.for_pods.strip_prefix("http://").context("Vault serves TLS")?.parse()?;
+
     // An init container that reaches Vault through this listener has accepted its push, and answers it once it is let
     // through.
     let listener = TcpListener::bind((BRIDGE_IP, 0)).await?;
@@ -95,17 +102,21 @@ async fn stopped(replicas: &Replicas) -> Result<()> {
     let came = timeout(LIMIT, listener.accept()).await.context("no push").and_then(|came| Ok(came?));
     let (first, _) = replicas.with_logs(came).await?;
     let at = Timestamp::now();
+
     replicas.signal(&leader, Signal::TERM)?;
     let taken_over = replicas.taken_over(at, &log).await?;
+
     // The init container waits 10 s for Vault, and the stopping leader waits as long for its push.
     tokio::spawn(let_through(listener, first, vault));
     check_duration("SIGTERM to the next leader", taken_over, STOPPED)?;
+
     let uid = cluster.pods(&slow.namespace).get(&slow.name).await?.metadata.uid;
     let ended_well = eventually("delivery by the stopping leader", LIMIT, || async {
         let all = replicas.deliveries()?;
         Ok(all.iter().any(|one| one.file == log && Some(&one.uid) == uid.as_ref()).then_some(()))
     });
     replicas.with_logs(ended_well.await).await?;
+
     let mut pods = replicas.setup.create_pods("stopped", 2).await?;
     pods.push(slow);
     replicas.served(&pods).await?;
@@ -130,23 +141,29 @@ async fn the_go_versions_manifests_survive_a_lost_leader(cluster: Arc<Cluster>) 
     let mut objects = documents(GO_VERSION)?;
     // The case brings its own ConfigMap of that name.
     objects.retain(|object| object["kind"] != "ConfigMap");
+
     let plan = Plan { replicas: Some(objects), policy: Policy::Reference, ..Plan::new("failover-go") };
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(3).await?;
     replicas.storage_is_bound(true).await?;
+
     let mut pods = replicas.setup.create_pods("web", PODS).await?;
     eventually("first delivery", LIMIT, || async { Ok((!replicas.deliveries()?.is_empty()).then_some(())) }).await?;
+
     let (at, log) = (Timestamp::now(), replicas.log_file(&leader)?);
     replicas.signal(&leader, Signal::KILL)?;
     pods.extend(replicas.setup.create_pods("web-after", AFTERWARDS).await?);
     replicas.served(&pods).await?;
     replicas.served_once(PODS + AFTERWARDS).await?;
     check_duration("SIGKILL to the next delivery, Go version's manifests", replicas.gap(at, &log).await?, KILLED)?;
+
     // Its storage went with its container: it joins as a new node and replaces the old one.
     replicas.settled(3).await?;
     replicas.roll("Deployment").await?;
+
     let leader = replicas.settled(3).await?;
     replicas.serve_new_pods("after", 1).await?;
+
     let status = String::from_utf8(replicas.run(&leader, &["status"]).await?.stdout)?;
     let shown = block("docs/from-the-go-version.md", "status-output")?;
     ensure!(status.contains(shown.trim()), "the page shows:\n{shown}\nbut the status is:\n{status}");

@@ -47,10 +47,13 @@ async fn a_replica_with_a_full_disk_stops_and_recovers(cluster: Arc<Cluster>) ->
 
     disks[&victim].clear()?;
     replicas.settled(3).await?;
+
     let now = replicas.nodes().await?;
     ensure!(now == nodes, "storage was lost: {nodes:?} became {now:?}");
+
     // With the leader partitioned, a majority needs the disk that was full.
     replicas.isolate(&leader).await?;
+
     let after = replicas.setup.create_pods("after", 1).await?;
     let served_after = replicas.served(&after).await;
     replicas.heal(&leader).await?;
@@ -68,12 +71,14 @@ async fn reports_full_disk(replicas: &Replicas, victim: &str) -> Result<()> {
         files.pop();
         Ok((files.len() >= STARTS).then_some(files))
     });
+
     for file in ended.await? {
         let log = read(&file)?;
         let errors: Vec<&str> = log.lines().filter(|line| line.contains(" ERROR ")).collect();
         let clear = errors.len() == 1 && SAYS.iter().all(|words| errors[0].contains(words));
         ensure!(clear, "{} says {errors:#?} instead of {SAYS:?} in one line", file.display());
     }
+
     let ends = |pod: &serde_json::Value| {
         let status = &pod["status"]["containerStatuses"][0];
         ["state", "lastState"].iter().any(|state| status[state]["terminated"]["exitCode"] == 1)

@@ -34,10 +34,12 @@ async fn one_replica_grows_to_three_and_shrinks_to_one(cluster: Arc<Cluster>) ->
 async fn replicas_with_volumes_can_leave_when_scaled_down(cluster: Arc<Cluster>) -> Result<()> {
     let mut set = persistent_set("/var/lib/scale-lasting")?;
     set["spec"]["replicas"] = json!(1);
+
     let raft = json!({"leaveOnTerminate": "always"});
     let replicas =
         Replicas::up(&cluster, Plan { replicas: Some(vec![set]), raft, ..Plan::new("scale-lasting") }).await?;
     up_and_down(&replicas).await?;
+
     // The replicas that left return with their old storage.
     replicas.scale(3).await?;
     replicas.settled(3).await?;
@@ -65,9 +67,11 @@ async fn lost_storage_is_replaced_from_other_replicas(cluster: Arc<Cluster>) -> 
     container["securityContext"]["readOnlyRootFilesystem"] = json!(false);
     container["volumeMounts"].as_array_mut().context("no mounts")?.retain(|mount| mount["name"] != "raft");
     spec["volumes"].as_array_mut().context("no volumes")?.retain(|volume| volume["name"] != "raft");
+
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("lost") }).await?;
     let mut leader = replicas.settled(3).await?;
     replicas.serve_new_pods("before", 1).await?;
+
     for (count, what) in [(1, "one"), (2, "two"), (3, "three")] {
         let was = replicas.nodes().await?;
         let pods = replicas.pods().await?;
@@ -77,14 +81,18 @@ async fn lost_storage_is_replaced_from_other_replicas(cluster: Arc<Cluster>) -> 
             2 => pods.iter().filter(|pod| **pod == leader).chain(pods.iter().find(|pod| **pod != leader)).collect(),
             _ => pods.iter().collect(),
         };
+
         victims.iter().try_for_each(|pod| replicas.signal(pod, Signal::KILL))?;
         replicas.restarted(&victims, &was).await?;
         leader = replicas.settled(3).await?;
+
         let now = replicas.nodes().await?;
         let new = now.values().filter(|node| !was.values().any(|old| old == *node)).count();
         ensure!(new == count, "{what}: {new} new nodes: {was:?} became {now:?}");
+
         replicas.serve_new_pods(what, 1).await?;
     }
+
     replicas.served_once(4).await
 }
 
@@ -94,6 +102,7 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
     let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..Plan::new("recovered") }).await?;
     let leader = replicas.settled(3).await?;
     replicas.serve_new_pods("before", 1).await?;
+
     let (was, pods) = (replicas.nodes().await?, replicas.pods().await?);
     let survivor = pods.iter().find(|pod| **pod != leader).context("no follower")?;
     let lost: Vec<&String> = pods.iter().filter(|pod| *pod != survivor).collect();
@@ -103,9 +112,11 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
         cluster.shell(replicas.namespace(), pod, NAME, "rm -rf /var/lib/kubernetes-vault/*").await?;
         replicas.signal(pod, Signal::KILL)?;
     }
+
     replicas.restarted(&lost, &was).await?;
     let mut voters: Vec<&str> = lost.iter().map(|pod| was[*pod].as_str()).collect();
     voters.sort_unstable();
+
     let node = &was[survivor];
     let plan = [
         format!("With --yes, node {node}, which has the newest log"),
@@ -113,6 +124,7 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
         format!("The voters {} were not found:", voters.join(", ")),
     ];
     recover(&replicas, survivor, &["recover"], &[&plan[..], &pods, &shown("recover-plan")?].concat()).await?;
+
     let done = [format!("Node {node} has formed the cluster again, with epoch 1.")];
     recover(&replicas, survivor, &["recover", "--yes"], &[&done[..], &shown("recover-done")?].concat()).await?;
     replicas.settled(3).await?;
@@ -146,17 +158,20 @@ async fn replicas_without_a_shared_secret_name_the_remedy(cluster: Arc<Cluster>)
     let without = async {
         let replicas = Replicas::up(&cluster, with_token_file("nameless")).await?;
         replicas.wait_for_line("raft.secrets").await?;
+
         let exited = |pod: &serde_json::Value| {
             ["state", "lastState"]
                 .iter()
                 .any(|state| pod["status"]["containerStatuses"][0][state]["terminated"]["exitCode"] == 2)
         };
+
         let pods = ["kubernetes-vault-0", "kubernetes-vault-1", "kubernetes-vault-2"];
         let ends =
             pods.map(|pod| Box::pin(cluster.pod_when(replicas.namespace(), pod, "exit code 2", exited)).boxed_local());
         futures::future::select_ok(ends).await?;
         anyhow::Ok(())
     };
+
     let with = async {
         let secret = "9f2d6c1b8a7e4053d1c2b3a4958677e0f1e2d3c4b5a69788796a5b4c3d2e1f00";
         let plan = Plan { raft: json!({"secrets": [secret]}), ..with_token_file("named") };
@@ -164,16 +179,21 @@ async fn replicas_without_a_shared_secret_name_the_remedy(cluster: Arc<Cluster>)
         replicas.settled(3).await?;
         replicas.serve_new_pods("web", 1).await
     };
+
     let grown = async {
         let mut set = stateful_set()?;
         set["spec"]["replicas"] = json!(1);
+
         let replicas = Replicas::up(&cluster, Plan { replicas: Some(vec![set]), ..with_token_file("alone") }).await?;
         let first = replicas.settled(1).await?;
         replicas.scale(2).await?;
+
         let event = cluster.event(replicas.namespace(), &first, "NoPeerIdentity", "raft.secrets").await;
         replicas.with_logs(event).await?;
+
         let log = read(&replicas.log_file(&first)?)?;
         ensure!(log.contains("there is another replica, and this one has no identity for peers"), "{log}");
+
         let metrics = replicas.setup.controller.metrics_of(&cluster, &first).await?;
         let counted = sample::<f64>(&metrics, "kubernetesvault_peers_refused_total{cause=\"no_identity\"}");
         ensure!(counted.is_some_and(|count| count >= 1.0), "{counted:?} of them were counted");

@@ -32,6 +32,7 @@ async fn the_peers_ports_reject_other_clients(cluster: Arc<Cluster>) -> Result<(
         // The gossip port opens once the replica knows its node ID.
         let opens = || async { Ok(TcpStream::connect((address, port)).await.ok().map(drop)) };
         eventually(&format!("open port {port}"), LIMIT, opens).await?;
+
         for words in [&b""[..], b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01\x02\x00garbage", &[0xff; 4096]] {
             let mut stream = TcpStream::connect((address, port)).await?;
             // The server may close the connection at the first bytes.
@@ -45,10 +46,12 @@ async fn the_peers_ports_reject_other_clients(cluster: Arc<Cluster>) -> Result<(
                 .ok();
             ensure!(answer.len() <= ALERT, "port {port} answered {answer:?} to a client that is no peer");
         }
+
         let unauthorized_peers = UnauthorizedPeers::of(replicas.namespace(), &replicas.setup.token, channel)?;
         unauthorized_peers.are_refused(address, port).await?;
         unauthorized_peers.cannot_replay(address, port).await?;
     }
+
     replicas.serve_new_pods("web", 2).await?;
     ensure!(replicas.settled(3).await? == leader, "other clients caused a change of leader");
     replicas.served_once(2).await
@@ -62,13 +65,16 @@ async fn a_replica_with_another_token_does_not_join(cluster: Arc<Cluster>) -> Re
     let meta = json!({"name": "odd", "namespace": replicas.namespace()});
     let data = json!({"addr": cluster.vault.for_pods, "token": token});
     cluster.apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": data})).await?;
+
     let mut pod = lone_pod(replicas.namespace(), "odd")?;
     for variable in pod["spec"]["containers"][0]["env"].as_array_mut().context("no environment")? {
         if let Some(reference) = variable.pointer_mut("/valueFrom/secretKeyRef") {
             reference["name"] = json!("odd");
         }
     }
+
     cluster.apply(&pod).await?;
+
     let reason = eventually("reason in the new replica's log", LIMIT, || async {
         let log = cluster.logs(replicas.namespace(), "odd", "kubernetes-vault").await?;
         Ok(log.lines().find(|line| line.contains("waiting for peers")).map(str::to_owned))
@@ -76,6 +82,7 @@ async fn a_replica_with_another_token_does_not_join(cluster: Arc<Cluster>) -> Re
     let reason = replicas.with_logs(reason.await).await?;
     eprintln!("the new replica's reason: {reason}");
     ensure!(replicas.status("odd").await?["cluster"].is_null(), "it has joined a cluster");
+
     let odd = replicas.network("odd")?.ip;
     let series = format!("kubernetesvault_peers_with_another_secret_total{{node=\"{odd}\"}}");
     let named = eventually("its name in the metrics and the log of a member", LIMIT, || async {
@@ -84,6 +91,7 @@ async fn a_replica_with_another_token_does_not_join(cluster: Arc<Cluster>) -> Re
         let reason = log.lines().any(|line| line.contains("refused on the") && line.contains(&odd.to_string()));
         Ok((reason && sample::<f64>(&metrics, &series) > Some(0.0)).then_some(()))
     });
+
     replicas.with_logs(named.await).await?;
     replicas.serve_new_pods("web", 2).await?;
     replicas.served_once(2).await

@@ -38,15 +38,18 @@ async fn peers_renew_certificates_from_vault(cluster: Arc<Cluster>) -> Result<()
     for role in ["metrics", "scraper"] {
         pki.role(vault, role).await?;
     }
+
     let uri = "kubernetes-vault://peers-vault-system/kubernetes-vault/peer";
     let peer = json!({"allowed_uri_sans": uri, "require_cn": false, "max_ttl": LIFE.as_secs()});
     vault.write(&format!("{}/roles/peer", pki.mount), &peer).await?;
+
     let mut plan = Plan::new("peers-vault");
     plan.raft = json!({"tls": {"vaultCertBackend": pki.mount, "vaultCertRole": "peer"}});
     plan.prometheus = json!({"address": format!(":{PORT}"), "tls": {
         "vaultCertBackend": pki.mount, "vaultCertRole": "metrics", "vaultCABackends": pki.mount,
     }});
     plan.rules = pki.rule("peer") + &pki.rule("metrics");
+
     let replicas = Replicas::up(&cluster, plan).await?;
     let leader = replicas.settled(3).await?;
     let ca = pki.ca(vault).await?;
@@ -86,6 +89,7 @@ async fn peers_reload_certificates_and_cas_from_files(cluster: Arc<Cluster>) -> 
     let leader = replicas.settled(3).await?;
 
     let before = refusals(&replicas)?.len();
+
     // The usual CA rotation: trust the new CA, then use its certificates, then remove the old CA.
     let both = old.pem() + &new.pem();
     for (step, (ca, trusted)) in [(&old, both.clone()), (&new, both), (&new, new.pem())].into_iter().enumerate() {
@@ -103,11 +107,14 @@ async fn peers_reload_certificates_and_cas_from_files(cluster: Arc<Cluster>) -> 
         });
         replicas.with_logs(followed.await).await?;
     }
+
     let all = refusals(&replicas)?;
     ensure!(all.len() == before, "peers were refused:\n{}", all.join("\n"));
     ensure!(replicas.settled(3).await? == leader, "replaced certificates brought another leader");
+
     // A certificate without its key is reported, and the old pair stays in use.
     volume.swap(&[("tls.crt", &new.issue(&[SERVICE])?.certificate), ("tls.key", "half"), ("ca.crt", &new.pem())])?;
+
     let failure = eventually("a reload that fails", LIMIT, || async {
         let metrics = replicas.setup.controller.metrics_of(&cluster, &leader).await?;
         let failing: Option<u8> = sample(&metrics, "kubernetesvault_tls_reload_failing{use=\"peers\"}");
@@ -126,12 +133,14 @@ fn reloads(metrics: &str) -> Result<u64> {
 /// busy machine may exceed.
 fn refusals(replicas: &Replicas) -> Result<Vec<String>> {
     const LATE: [&str; 2] = ["closed the connection without an answer", "no handshake in time"];
+
     let mut found = Vec::new();
     for file in replicas.log_files()? {
         let text = read(&file)?;
         let refused = text.lines().filter(|line| line.contains("refused on the "));
         found.extend(refused.filter(|line| !LATE.iter().any(|late| line.contains(late))).map(str::to_owned));
     }
+
     Ok(found)
 }
 
@@ -164,16 +173,19 @@ async fn rotates(replicas: &Replicas, scrapers: &Scrapers<'_>) -> Result<()> {
     for round in 0_u32.. {
         ensure!(begun.elapsed() < TIME_LIMIT, "certificates were not renewed {ROTATIONS} times in {TIME_LIMIT:?}");
         replicas.serve_new_pods(&format!("round-{round}"), 2).await?;
+
         for pod in replicas.pods().await? {
             let metrics = scrapers.page(&pod).await?;
             let series = "kubernetesvault_certificate_expiry_timestamp_seconds{use=\"peers\"}";
             seen.entry(pod).or_default().insert(sample(&metrics, series).context("no expiry")?);
         }
+
         // The first certificate and its renewals.
         if seen.values().all(|expiries| expiries.len() > ROTATIONS) {
             return Ok(());
         }
     }
+
     unreachable!("the loop has an end")
 }
 
@@ -191,17 +203,21 @@ impl Prometheus {
         // This certificate has to outlive the case: renewing it is not under test.
         let role = json!({"allow_any_name": true, "max_ttl": "1h"});
         cluster.vault.write(&format!("{}/roles/prometheus", scrapers.pki.mount), &role).await?;
+
         let own = scrapers.pki.issue(&cluster.vault, "prometheus").await?;
         let folder = cluster.bed()?.directory().join("prometheus");
         std::fs::create_dir_all(&folder)?;
+
         let file = |name: &str, content: &str| -> Result<String> {
             std::fs::write(folder.join(name), content)?;
             Ok(folder.join(name).display().to_string())
         };
+
         let mut targets = Vec::new();
         for pod in scrapers.replicas.pods().await? {
             targets.push(format!("{}:{PORT}", scrapers.address(&pod)?));
         }
+
         let count = targets.len();
         let config = json!({
             "global": {"scrape_interval": "5s", "scrape_timeout": "5s"},
@@ -213,6 +229,7 @@ impl Prometheus {
                 },
             }],
         });
+
         let config = file("prometheus.yml", &config.to_string())?;
         let log = std::fs::File::create(folder.join("log"))?;
         let process = Command::new("prometheus")
@@ -225,6 +242,7 @@ impl Prometheus {
             .kill_on_drop(true)
             .spawn()
             .context("Prometheus does not start; scripts/prerequisites installs it")?;
+
         let http = reqwest::Client::builder().no_proxy().build()?;
         let mut started = Self { _process: process, http, targets: count, up: Instant::now() };
         let up = || async { Ok((started.value("sum(up)").await? == Some(count)).then_some(())) };

@@ -42,8 +42,10 @@ async fn a_rolling_update_does_not_delay_pods(cluster: Arc<Cluster>) -> Result<(
 async fn a_rolling_update_with_volumes_keeps_all_voters(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = up(&cluster, "rollout-lasting", persistent_set("/var/lib/rollout")?).await?;
     replicas.storage_is_bound(false).await?;
+
     let was = replicas.nodes().await?;
     update(&replicas, "StatefulSet").await?;
+
     let now = replicas.nodes().await?;
     ensure!(now == was, "storage was lost: {was:?} became {now:?}");
     Ok(())
@@ -69,16 +71,20 @@ async fn update(replicas: &Replicas, kind: &str) -> Result<()> {
     };
     let (rolled, pods) = tokio::join!(rolled, trickle(&replicas.setup, &done));
     rolled?;
+
     let pods = pods?;
     ensure!(pods.len() > 3, "only {} pods came meanwhile", pods.len());
+
     let mut longest = Duration::ZERO;
     for pod in &pods {
         replicas.with_logs(pod.served_once().await).await?;
         longest = longest.max(waited(cluster, pod).await?);
     }
+
     replicas.settled(3).await?;
     replicas.served_once(pods.len()).await?;
     eprintln!("{kind}: {} pods meanwhile, none waited longer than {} s", pods.len(), longest.as_secs());
+
     let limit = if cluster.has_log_files() { LONGEST_WAIT } else { LONGEST_WAIT_KUBELETS };
     let bounded = ensured(longest <= limit, format!("a pod waited for {longest:?}"));
     replicas.with_logs(bounded).await
@@ -91,6 +97,7 @@ async fn trickle<'a>(setup: &'a Setup, done: &AtomicBool) -> Result<Vec<Workload
         pods.push(setup.pod(&format!("web-{}", pods.len())).create().await?);
         tokio::time::sleep(pause).await;
     }
+
     Ok(pods)
 }
 

@@ -39,6 +39,7 @@ async fn two_clusters_behind_one_service_stay_apart(cluster: Arc<Cluster>) -> Re
     for (pod, other, cluster) in [(leader.as_str(), APART, &second_cluster), (APART, leader.as_str(), &first_cluster)] {
         replicas.with_logs(names(&replicas, pod, other, cluster).await).await?;
     }
+
     // Neither an election nor a new replica merges them.
     replicas.signal(&leader, Signal::KILL)?;
     replicas.settled_without(&[APART], 3, 3).await?;
@@ -48,9 +49,11 @@ async fn two_clusters_behind_one_service_stay_apart(cluster: Arc<Cluster>) -> Re
             logs(&replicas, NEWCOMER, &["waiting for peers", SEVERAL, &first_cluster, &second_cluster, APART]).await,
         )
         .await?;
+
     replicas.serve_new_pods("two", 2).await?;
     let statuses = replicas.statuses().await?.into_iter();
     let are: BTreeMap<String, Value> = statuses.map(|mut seen| (seen.pod, seen.status["cluster"].take())).collect();
+
     let stay = |pod: &str| match pod {
         APART => json!(second_cluster),
         NEWCOMER => Value::Null,
@@ -70,13 +73,16 @@ async fn two_clusters_behind_one_service_stay_apart(cluster: Arc<Cluster>) -> Re
 async fn form_apart(replicas: &Replicas) -> Result<String> {
     let cluster = &replicas.setup.cluster;
     select(replicas, &json!({SIDE: APART})).await?;
+
     // If the service still listed the other replicas, the pod would join them.
     let directory = PeerDirectory::new(cluster.client.clone(), replicas.namespace(), NAME);
     eventually("service without pods", LIMIT, || async { Ok(directory.list().await?.is_empty().then_some(())) })
         .await?;
+
     let mut pod = lone_pod(replicas.namespace(), APART)?;
     pod["metadata"]["labels"][SIDE] = json!(APART);
     cluster.apply(&pod).await?;
+
     let formed = eventually("cluster of one", LIMIT, || async {
         let status = replicas.status(APART).await?;
         Ok((status["role"] == "leader").then_some(()))
@@ -108,6 +114,7 @@ async fn names(replicas: &Replicas, pod: &str, other: &str, cluster: &str) -> Re
         Ok(count.filter(|count| *count > 0.0).map(drop))
     })
     .await?;
+
     let status = replicas.status(pod).await?;
     ensure!(status["anotherClusterMetMs"].is_u64(), "the status of {pod} says nothing of it: {status}");
     Ok(())

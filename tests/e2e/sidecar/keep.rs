@@ -21,13 +21,16 @@ testbed::cases! {
 async fn keep_replaces_token_before_max_ttl(cluster: Arc<Cluster>) -> Result<()> {
     let replicas = Replicas::up(&cluster, Plan { calls: true, ..Plan::new("keep") }).await?;
     replicas.settled(3).await?;
+
     let setup = &replicas.setup;
     cluster
         .vault
         .write("auth/approle/role/keep", &json!({"token_period": 0, "token_ttl": "30s", "token_max_ttl": "30s"}))
         .await?;
+
     let pod = setup.pod("web").authenticating();
     cluster.apply(&pod.with_keep()?).await?;
+
     let first = field(&pod.served().await?, "accessor")?.to_owned();
     let replaced = || async {
         let log = cluster.logs(setup.name, "web", "keep").await?;
@@ -36,8 +39,10 @@ async fn keep_replaces_token_before_max_ttl(cluster: Arc<Cluster>) -> Result<()>
     };
     let log = setup.with_logs(eventually("new token", LIMIT, replaced).await).await?;
     ensure!(log.contains("Renewed the token") && !log.contains("Removed vault-token"), "{log}");
+
     // An application that restarts finds the new token.
     cluster.kill(setup.name, "web", APP).await?;
+
     let restarted = || async { Ok((field(&pod.served().await?, "accessor")? != first).then_some(())) };
     eventually("application with the new token", LIMIT, restarted).await?;
     ensure!(setup.secret_ids().await?.len() == 2, "one secret_id for the start, and one for the call");
@@ -50,6 +55,7 @@ async fn keep_revokes_token_at_the_end(cluster: Arc<Cluster>) -> Result<()> {
     let pod = setup.pod("job");
     let mut object = pod.with_keep()?;
     object["spec"]["restartPolicy"] = json!("Never");
+
     let env = object["spec"]["containers"][0]["env"].as_array_mut().context("no environment")?;
     env.push(json!({"name": "EXIT_AFTER_SHOW", "value": "true"}));
     cluster.apply(&object).await?;
@@ -61,6 +67,7 @@ async fn keep_revokes_token_at_the_end(cluster: Arc<Cluster>) -> Result<()> {
 async fn a_pod_that_no_push_reaches_calls(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan { calls: true, ..Plan::new("call-after") }).await?;
     let pod = setup.pod("web").authenticating().init_env("CALL_AFTER", "10ms").container("later");
+
     // The annotation names an init container that never runs, so the controller does not dial.
     let mut object = pod.object()?;
     let mut later = object["spec"]["containers"][0].clone();
@@ -69,6 +76,7 @@ async fn a_pod_that_no_push_reaches_calls(cluster: Arc<Cluster>) -> Result<()> {
     object["spec"]["initContainers"].as_array_mut().context("no init containers")?.push(later);
     cluster.apply(&object).await?;
     pod.event("SecretIdDelivered").await?;
+
     let ended = |pod: &Value| pod["status"]["initContainerStatuses"][0]["state"]["terminated"].is_object();
     cluster.pod_when(setup.name, "web", "end of the init container", ended).await?;
     pod.took_one_push().await?;
@@ -84,6 +92,7 @@ async fn restart_all_containers_brings_a_new_token(cluster: Arc<Cluster>) -> Res
     application["restartPolicy"] = json!("Always");
     application["restartPolicyRules"] =
         json!([{"action": "RestartAllContainers", "exitCodes": {"operator": "NotIn", "values": [0]}}]);
+
     let created = cluster.apply(&object).await;
     if cluster.client.apiserver_version().await?.minor.parse::<u32>()? < 36 {
         // Untyped, because our types of Kubernetes do not have the field.
@@ -96,9 +105,11 @@ async fn restart_all_containers_brings_a_new_token(cluster: Arc<Cluster>) -> Res
         );
         return Ok(());
     }
+
     created?;
     let first = field(&pod.served().await?, "accessor")?.to_owned();
     cluster.kill(setup.name, "web", APP).await?;
+
     let restarted = || async { Ok((field(&pod.served().await?, "accessor")? != first).then_some(())) };
     setup.with_logs(eventually("application with a new token", LIMIT, restarted).await).await?;
     ensure!(setup.logins().await?.len() == 2);

@@ -43,6 +43,7 @@ pub(super) async fn stays_synced(bed: &Testbed) -> Result<()> {
             eprintln!("{}", shell.one(&format!("{APPLICATIONS} -o json | jq -c '{status}'")).await?);
             servers.iter().for_each(|server| eprintln!("{}", server.output.printed()));
         }
+
         result
     })
     .await
@@ -51,6 +52,7 @@ pub(super) async fn stays_synced(bed: &Testbed) -> Result<()> {
 async fn write_repository(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.all(&[steps(GITOPS, "variables")?, steps(GITOPS, "chart")?].concat()).await?;
     let vault = bed.vault()?;
+
     // This cluster may lack the CRD of Rollouts.
     let values = json!({"vault": {"addr": vault.address(), "caCert": vault.ca()}, "restarts": {"enabled": true, "rollouts": true}});
     shell
@@ -58,6 +60,7 @@ async fn write_repository(bed: &Testbed, shell: &Shell) -> Result<()> {
         .await?;
     shell.one(&format!("cp -R {:?} $REPO/blog", repository().join("tests/fixtures/blog-chart"))).await?;
     shell.one(&format!("cp {} $REPO/blog/prod.yaml", file(bed, "prod.yaml", &block(CHARTS, "values")?)?)).await?;
+
     let options = "{pod.boostport.com/vault-on-change: restart, pod.boostport.com/vault-refresh-interval: 2s}";
     shell
         .one(&format!(r"sed -i 's|^      labels: .*|&\n      annotations: {options}|' $REPO/blog/templates/pods.yaml"))
@@ -75,6 +78,7 @@ async fn start_servers(bed: &Testbed, shell: &Shell) -> Result<Vec<Process>> {
     shell
         .one("TMPDIR=$PWD ARGOCD_PLUGINSOCKFILEPATH=$PWD/sockets ARGOCD_GPG_ENABLED=false ARGOCD_FAKE_IN_CLUSTER=true")
         .await?;
+
     let program = peer("argocd")?;
     let server = |name, options| {
         shell.start(&format!("env ARGOCD_BINARY_NAME=argocd-{name} {program:?} --loglevel=warn {options}"))

@@ -44,6 +44,7 @@ pub(crate) async fn start_cluster() -> Result<Testbed> {
         let image = Image::new(peer(program)?).at(&format!("/app/{program}")).env("PATH", "/app:/usr/bin");
         builder = builder.image(&format!("quay.io/argoproj/{name}"), image);
     }
+
     builder.start().await
 }
 
@@ -64,5 +65,6 @@ async fn wait_for(shell: &Shell, command: &str, text: &str) -> Result<()> {
             shell.one("kubectl get pods -A && kubectl get events -A --field-selector type=Warning | tail").await?;
         ensure!(printed.contains(text), "`{command}` does not print {text:?}:\n{printed}\n{pods}");
     }
+
     Ok(())
 }

@@ -32,24 +32,29 @@ pub(super) fn canary() -> Value {
 pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", TTL, SHORTEST_MAX_TTL).await?;
+
     let result = with_installation(bed, async |shell| {
         install(shell, "argo-rollouts", "argo-rollouts.yaml").await?;
         shell.one(ENABLE).await?;
+
         let cache = Cache::start(bed).await?;
         let (mut template, service) = application("web", "approle", &postgres)?;
         template["metadata"]["annotations"]["pod.boostport.com/vault-readiness"] = json!("true");
         apply(bed, &[rollout(&template, 3, &canary()), service]).await?;
         wait_for(shell, &format!("{GET} web -o jsonpath='{{.status.phase}}'"), "Healthy").await?;
+
         let answers = Answers::default();
         let mut restart_at = Value::Null;
         let two_rotations = async {
             wait_for_restart(bed, &cache, &mut restart_at).await?;
             wait_for_restart(bed, &cache, &mut restart_at).await
         };
+
         tokio::select! {
             rotated = two_rotations => rotated?,
             failed = call_forever(&cache, "web", &answers) => failed?,
         }
+
         shell.one("vault lease revoke -sync -prefix database/creds/app").await?;
         wait_for_restart(bed, &cache, &mut restart_at).await?;
         wait_for(shell, "kubectl vault-secrets -n rotation | xargs", "Rollout/web 3/3 current").await?;
@@ -66,6 +71,7 @@ async fn wait_for_restart(bed: &Testbed, cache: &Cache, restart_at: &mut Value) 
         if cache.endpoints("web").len() < 3 {
             return Ok(None);
         }
+
         let rollout = &list(bed, "/apis/argoproj.io/v1alpha1/{}/rollouts").await?[0];
         let latest = &rollout["spec"]["restartAt"];
         let has_ended = *latest == rollout["status"]["restartedAt"];
@@ -73,6 +79,7 @@ async fn wait_for_restart(bed: &Testbed, cache: &Cache, restart_at: &mut Value) 
         Ok((*latest != *restart_at && has_ended && is_healthy).then(|| latest.clone()))
     })
     .await?;
+
     Ok(())
 }
 
@@ -137,9 +144,11 @@ async fn create_rollouts(bed: &Testbed, shell: &Shell) -> Result<()> {
         Vec::from(["aborted", "budget", "canary", "paused"].map(|name| rollout(&pod(name), 2, &canary())));
     objects.push(rollout(&pod("single"), 1, &canary()));
     objects.push(rollout(&pod("blue"), 2, &json!({"blueGreen": {"activeService": "blue"}})));
+
     let mut unready = pod("unready");
     unready["spec"]["containers"][0]["readinessProbe"] = json!({"tcpSocket": {"port": 1}});
     objects.push(rollout(&unready, 2, &canary()));
+
     for (name, annotations) in
         [("named", json!({"pod.boostport.com/vault-on-change": "restart"})), ("silent", json!({}))]
     {
@@ -149,10 +158,12 @@ async fn create_rollouts(bed: &Testbed, shell: &Shell) -> Result<()> {
         object["metadata"]["annotations"] = annotations;
         objects.push(object);
     }
+
     shell.one("kubectl -n rotation create service clusterip blue --tcp=80").await?;
     shell.one("kubectl -n rotation create pdb budget --selector=app=budget --min-available=2").await?;
     apply(bed, &objects).await?;
     wait_for(shell, &format!("{GET} -o jsonpath='{{..status.phase}}'"), &"Healthy ".repeat(8)).await?;
+
     let patch = async |names, change: Value| {
         shell.one(&format!("kubectl -n rotation patch rollout {names} --type=merge -p '{change}'")).await
     };

@@ -61,6 +61,7 @@ fn workflow() -> Result<Value> {
         step["container"]["command"][2] = json!(PRINT);
         step
     });
+
     let options = &mut sidecar["metadata"]["annotations"];
     options["pod.boostport.com/vault-keep"] = json!("true");
     options["pod.boostport.com/vault-secret-env"] =
@@ -68,6 +69,7 @@ fn workflow() -> Result<Value> {
     other["metadata"] = json!({"labels": {"step": "other"}});
     copied["metadata"]["annotations"] = json!({});
     copied["container"]["env"] = json!([{"name": "COLOUR", "value": format!("dark ${{vault:{SECRET}#colour}}")}]);
+
     let step = |name| json!({"name": name, "template": name});
     let all = json!({"name": "all", "steps": [[step("sidecar"), step("plain"), step("deploy")], [step("other"), step("copied")]]});
     Ok(json!({

@@ -37,6 +37,7 @@ fn java_home() -> Result<PathBuf> {
 pub(crate) async fn start_cluster() -> Result<Testbed> {
     let home = java_home()?;
     let mut java = Image::new("/bin/sh");
+
     // Debian's JDK has its configuration in /etc.
     let security = home.join("conf/security/java.security").canonicalize()?;
     for directory in [&home, security.ancestors().nth(2).context("no directory")?] {
@@ -44,6 +45,7 @@ pub(crate) async fn start_cluster() -> Result<Testbed> {
             java = java.file(directory, &directory.to_string_lossy());
         }
     }
+
     // The testbed's hooks take the environment of the first process, and nginx overwrites its own.
     let nginx = Image::new("/bin/sh").args(["-c", "nginx -e stderr -c /nginx.conf & trap 'kill $!' TERM; wait"]);
     with_nodes()?
@@ -70,6 +72,7 @@ async fn follow_the_page(bed: &Testbed) -> Result<()> {
                 "vault patch pki/roles/server allowed_domains=server.shop.svc,java.shop.svc key_type=rsa key_bits=2048",
             )
             .await?;
+
         start_java(bed, shell, "java", &[]).await?;
         start_java(bed, shell, "caller", &["server.shop.svc", "java.shop.svc"]).await?;
         shell.one("vault patch pki/roles/server ttl=24h && vault patch pki/roles/client ttl=24h").await?;
@@ -77,11 +80,14 @@ async fn follow_the_page(bed: &Testbed) -> Result<()> {
             Ok(generations(shell).await?.split(' ').all(|generation| generation == "2").then_some(()))
         })
         .await?;
+
         shell.one(SETTLE).await?;
         for marker in ["trust-both", "issue-new", "trust-new"] {
             follow(marker).await?;
         }
+
         ensure!(generations(shell).await? == "5 5 5 5", "a step has not caused exactly one restart");
+
         save_certificate_of_nginx(bed, shell).await?;
         follow("leak").await?;
         ensure!(generations(shell).await? == "5 5 5 6", "only nginx must restart after the revocation");
@@ -109,6 +115,7 @@ async fn start_java(bed: &Testbed, shell: &Shell, name: &str, hosts: &[&str]) ->
         [] => ("shop.server", lines.replace("server.shop", "java.shop")),
         _ => ("shop.client", lines.replace("server", "client")),
     };
+
     let container = json!({
         "name": "app", "image": "java", "args": hosts,
         "command": [java_home()?.join("bin/java"), "-XX:TieredStopAtLevel=1", "-cp", "/results", "Peer"],
@@ -117,6 +124,7 @@ async fn start_java(bed: &Testbed, shell: &Shell, name: &str, hosts: &[&str]) ->
         "lifecycle": {"preStop": {"exec": {"command": ["sleep", if hosts.is_empty() { "5" } else { "0" }]}}},
         "volumeMounts": [{"name": "results", "mountPath": "/results"}],
     });
+
     let template = json!({
         "metadata": {
             "labels": {"app": name, "example": "mutual-tls", "pod.boostport.com/vault-approle": role},
@@ -128,10 +136,13 @@ async fn start_java(bed: &Testbed, shell: &Shell, name: &str, hosts: &[&str]) ->
             "volumes": [{"name": "results", "hostPath": {"path": "/results"}}],
         },
     });
+
     let mut deployment: Value = crate::rotation::workload("Deployment", &template, json!({}));
     deployment["metadata"]["labels"] = json!({"example": "mutual-tls"});
+
     let path = file(bed, "java.json", &deployment.to_string())?;
     shell.one(&format!("kubectl -n shop apply -f {path} && kubectl -n shop expose -f {path} --port=8443")).await?;
+
     let logs = format!("kubectl -n shop get pods; kubectl -n shop logs -l app={name} -c app");
     shell.one(&format!("{SETTLE} --timeout=30s || {{ {logs}; false; }}")).await.map(drop)
 }

@@ -42,7 +42,9 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
             lines += &format!("{name}/={source} format=tls\n{name}.p12={source} format=pkcs12\n");
             add += &format!(" --issue pki/issue/{name}");
         }
+
         shell.one(&add).await?;
+
         let mut pod = template("stores", "approle", &["sleep", "600"]);
         pod["apiVersion"] = json!("v1");
         pod["kind"] = json!("Pod");
@@ -50,11 +52,14 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
         pod["metadata"]["annotations"] = json!({"pod.boostport.com/vault-secret-files": lines});
         apply(bed, &[pod]).await?;
         shell.one("kubectl -n rotation wait --for=condition=Ready --timeout=60s pod/stores").await?;
+
         let volume = bed.node_of(NAMESPACE, "stores")?.empty_dir(NAMESPACE, "stores", "vault-secrets")?;
         shell.one(&format!("cp -RL {volume:?}/* .")).await?;
+
         for (name, ..) in KEYS {
             read_files(shell, name).await?;
         }
+
         let listed = shell.one("$KV_JAVA/bin/keytool -list -keystore trust.p12 -storepass changeit").await?;
         let printed = shell.one("openssl pkcs12 -in trust.p12 -passin pass:changeit").await?;
         ensure!(
@@ -85,20 +90,25 @@ async fn keep_public_roots(shell: &Shell) -> Result<()> {
 
 async fn read_files(shell: &Shell, name: &str) -> Result<()> {
     ensure!(shell.one(&format!("grep -hc BEGIN {name}/tls.crt {name}/ca.crt")).await? == "3\n2\n");
+
     // OpenSSL tries only the first of two intermediates with one key.
     for roots in ["new.crt", &format!("{name}/ca.crt")] {
         shell.one(&format!("openssl verify -CAfile {roots} -untrusted {name}/tls.crt {name}/tls.crt")).await?;
     }
+
     // Java checks the chain and the key when it copies them.
     let passwords = "-srcstorepass changeit -deststorepass changeit";
     let stores = format!("-srckeystore {name}.p12 -srcalias user -destkeystore {name}-copy.p12");
     shell.one(&format!("$KV_JAVA/bin/keytool -importkeystore {stores} {passwords}")).await?;
+
     let public_key = shell.one(&format!("openssl x509 -in {name}/tls.crt -noout -pubkey")).await?;
     ensure!(shell.one(&format!("openssl pkey -in {name}/tls.key -pubout")).await? == public_key, "{name}");
+
     for store in [format!("{name}.p12"), format!("{name}-copy.p12")] {
         let print = format!("openssl pkcs12 -in {store} -passin pass:changeit -noenc");
         ensure!(shell.one(&format!("{print} -nocerts | openssl pkey -pubout")).await? == public_key, "{store}");
         ensure!(shell.one(&print).await?.matches("BEGIN CERT").count() == 3, "{store} has not exactly one path");
     }
+
     Ok(())
 }

@@ -33,11 +33,14 @@ fn bindings() -> Result<()> {
         let found = objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
         found.with_context(|| format!("no {kind} {name}"))
     };
+
     let files = find("ConfigMap", "kubernetes-vault-bindings")?;
     let file: Value = serde_yaml::from_str(files["data"]["bindings.yaml"].as_str().context("no file")?)?;
     ensure!(file["bindings"] == list, "{file}");
+
     let map = find("ConfigMap", "kubernetes-vault")?;
     let configuration: Value = serde_yaml::from_str(map["data"]["kubernetes-vault.yml"].as_str().context("no file")?)?;
+
     let pod = &find("StatefulSet", "kubernetes-vault")?["spec"]["template"]["spec"];
     let named = |list: &Value| list.as_array().into_iter().flatten().find(|item| item["name"] == "bindings").cloned();
     let (volume, mount) = (named(&pod["volumes"]), named(&pod["containers"][0]["volumeMounts"]));
@@ -58,6 +61,7 @@ fn namespace_rights() -> Result<()> {
         let granted = objects.iter().any(|role| role["rules"][0]["resources"] == json!(["namespaces"]));
         ensure!(granted == needed, "{binding}: granted is {granted}");
     }
+
     Ok(())
 }
 
@@ -87,8 +91,10 @@ fn required() -> Result<()> {
         let values: Value = serde_yaml::from_str(&std::fs::read_to_string(&path)?)?;
         ensure!(values["bindings"].is_null() || values["bindingsRequired"] == true, "{}", path.display());
     }
+
     let sample = "--values=cases/sample.yaml";
     ensure!(allows(&rules(&[sample])?, "default", "sample-app"));
+
     for values in [
         [sample, "--set-json=bindings=[]"],
         [sample, "--set=bindings=null"],
@@ -98,6 +104,7 @@ fn required() -> Result<()> {
         let rules = rules(&values)?;
         ensure!(!allows(&rules, "default", "sample-app") && !allows(&rules, "team-a", "team-a"), "{values:?}");
     }
+
     Ok(())
 }
 
@@ -135,10 +142,12 @@ fn same_verdict() -> Result<()> {
         }
         binding
     };
+
     let verdicts = |list: Value| -> Result<[bool; 2]> {
         let output = template("a", &["--set=watchNamespace=a", &format!("--set-json=bindings={list}")])?;
         Ok([output.status.success(), load(&json!({"bindings": list}).to_string()).is_ok()])
     };
+
     let valid = [
         json!({"approles": ["*", "A_b.c-*", "{annotation}", "{namespace}", "{namespace}_{serviceAccount}_*", 7]}),
         json!({"namespaces": ["team-*", 7], "serviceAccounts": ["a.b-*"], "namespaceLabels": {"a/b": "", "c": true}}),
@@ -148,6 +157,7 @@ fn same_verdict() -> Result<()> {
     let list = valid.iter().enumerate().map(|(index, change)| binding(&format!("b{index}"), change)).collect();
     let found = verdicts(list)?;
     ensure!(found == [true; 2], "chart and controller accept the valid bindings: {found:?}");
+
     for change in [
         json!({"appRoles": ["a"]}),
         json!({"name": "first"}),
@@ -166,21 +176,26 @@ fn same_verdict() -> Result<()> {
         let found = verdicts(json!([binding("first", &json!({})), binding("second", &change)]))?;
         ensure!(found == [false; 2], "chart and controller accept {change}: {found:?}");
     }
+
     Ok(())
 }
 
 /// An installation whose values are older than `bindingsRequired`.
 async fn last_binding(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=last-binding";
+
     let watch = "--set=watchNamespace=last-binding";
     done(bed, &["install", "release", ".", NAMESPACE, "--create-namespace", watch, ONE_BINDING]).await?;
+
     let upgrade = ["upgrade", "release", ".", NAMESPACE, "--reset-then-reuse-values", "--set-json=bindings=[]"];
     let error = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
     ensure!(error.contains("removes the last binding. Set bindingsRequired=true"), "{error}");
+
     for (value, warning) in [("true", "All pods are refused"), ("false", "there are no bindings")] {
         let notes = done(bed, &[&upgrade[..], &[&format!("--set=bindingsRequired={value}")]].concat()).await?;
         ensure!(notes.contains(warning), "{notes}");
     }
+
     done(bed, &["uninstall", "release", NAMESPACE]).await?;
     bed.kubectl(&["delete", "namespace", "last-binding", "--wait=false"]).await.map(drop)
 }
@@ -196,5 +211,6 @@ async fn notes(bed: &Testbed) -> Result<()> {
         let found = output.lines().find_map(|line| line.strip_prefix("WARNING: ")?.split('.').next());
         ensure!(found == warning, "{values:?}: {found:?}");
     }
+
     Ok(())
 }

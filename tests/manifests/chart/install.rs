@@ -20,6 +20,7 @@ testbed::cases! {
 async fn taken_over(bed: &Testbed) -> Result<()> {
     let folder = deploy().join("replicated").display().to_string();
     bed.kubectl(&["apply", "--server-side", "-k", &folder]).await?;
+
     let query = ["get", "statefulset", "kubernetes-vault", "-n", "kubernetes-vault", "-o", "jsonpath={.metadata.uid}"];
     let before = bed.kubectl(&query).await?;
     let release = ["kubernetes-vault", "--namespace=kubernetes-vault"];
@@ -28,8 +29,10 @@ async fn taken_over(bed: &Testbed) -> Result<()> {
     // The name comes before the chart.
     let install = [&install[..1], &release[..1], &install[1..], &release[1..]].concat();
     done(bed, &install).await?;
+
     let after = bed.kubectl(&query).await?;
     ensure!(!before.is_empty() && before == after, "the StatefulSet {before} was replaced by {after}");
+
     done(bed, &[&["uninstall"], &release[..]].concat()).await?;
     bed.kubectl(&["delete", "-k", &folder, "--ignore-not-found"]).await.map(drop)
 }
@@ -71,6 +74,7 @@ async fn two_releases(bed: &Testbed) -> Result<()> {
     };
     let first = install("first", "one", &format!("priorityClass.create=true,priorityClassName={CLASS}")).await?;
     ensure!(first.status.success(), "{}", String::from_utf8_lossy(&first.stderr));
+
     for (namespace, values, words) in [
         ("one", "replicaCount=1", "belongs to the release first in the namespace one: set fullnameOverride"),
         ("two", "replicaCount=1", "the Role kubernetes-vault belongs to the release first"),
@@ -84,11 +88,13 @@ async fn two_releases(bed: &Testbed) -> Result<()> {
         let error = String::from_utf8(output.stderr)?;
         ensure!(!output.status.success() && error.contains(words), "{namespace}, {values}: {error}");
     }
+
     for namespace in ["one", "two"] {
         let second = install("second", namespace, "fullnameOverride=b,rbac.create=false").await?;
         ensure!(second.status.success(), "{namespace}: {}", String::from_utf8_lossy(&second.stderr));
         done(bed, &["uninstall", "second", &format!("--namespace={namespace}")]).await?;
     }
+
     done(bed, &["uninstall", "first", "--namespace=one"]).await?;
     bed.kubectl(&["delete", "namespace", "one", "two", "--wait=false"]).await.map(drop)
 }

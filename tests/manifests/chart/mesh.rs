@@ -49,6 +49,7 @@ fn service() -> Result<()> {
         let ports = object("Service", &["--set", values])?["spec"]["ports"].to_string();
         ensure!(ports.contains("45680") == is_listed, "{values}: {ports}");
     }
+
     Ok(())
 }
 
@@ -80,6 +81,7 @@ fn own_annotations() -> Result<()> {
             ensure!(pod["annotations"][LINKERD_INBOUND] == own, "{pod}");
         }
     }
+
     Ok(())
 }
 

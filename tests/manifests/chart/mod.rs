@@ -44,6 +44,7 @@ pub(crate) const SECRET: &str = "hvs.CAESIJnot-a-real-token";
 fn same_objects() -> Result<()> {
     let trial = "--set-string=watchNamespace=~^(default|sample-.*)$";
     let teams = "--set-string=watchNamespace=~^team-";
+
     let scraper = "--set=serviceMonitor.tlsSecret=kubernetes-vault-scraper";
     let plain: &[&str] = &["monitoring"];
     let secured: &[&str] = &["monitoring", "--tls-secret=kubernetes-vault-scraper"];
@@ -75,13 +76,16 @@ fn same_objects() -> Result<()> {
             let text = text.replace("$POD_NAMESPACE", namespace);
             wanted.extend(documents(&text)?.into_iter().map(comparable));
         }
+
         wanted.retain(|name, _| !name.starts_with("Namespace "));
         let made: BTreeMap<String, Value> = rendered(namespace, &values)?.into_iter().map(comparable).collect();
         ensure!(made.keys().eq(wanted.keys()), "{manifests:?}: {:?} instead of {:?}", made.keys(), wanted.keys());
+
         for (name, object) in &wanted {
             ensure!(made.get(name) == Some(object), "{manifests:?}: the chart makes {}\n\nnot {object}", made[name]);
         }
     }
+
     Ok(())
 }
 
@@ -90,6 +94,7 @@ fn comparable(mut object: Value) -> (String, Value) {
     if object["kind"] == "Deployment" {
         object["kind"] = json!("StatefulSet");
     }
+
     if object["kind"] == "StatefulSet" && object["spec"]["replicas"] == 1 {
         // The chart has a StatefulSet with one replica, so that more can join it.
         for (path, field) in [
@@ -101,18 +106,22 @@ fn comparable(mut object: Value) -> (String, Value) {
             remove(&mut object, path, field);
         }
     }
+
     for label in LABELS {
         remove(&mut object, "/metadata/labels", label);
     }
+
     remove(&mut object, "/spec/template/metadata/annotations", "checksum/config");
     for (path, field) in [("/metadata", "labels"), ("/spec/template/metadata", "annotations")] {
         if object.pointer(&format!("{path}/{field}")) == Some(&json!({})) {
             remove(&mut object, path, field);
         }
     }
+
     if let Some(file) = object.pointer_mut("/data/kubernetes-vault.yml") {
         *file = serde_yaml::from_str(file.as_str().unwrap_or_default()).unwrap_or_default();
     }
+
     sort_by_name(&mut object);
     let metadata = &object["metadata"];
     (format!("{} {}/{}", object["kind"].as_str().unwrap_or_default(), metadata["namespace"], metadata["name"]), object)
@@ -138,6 +147,7 @@ fn sort_by_name(value: &mut Value) {
 
 fn bad_values() -> Result<()> {
     const AUTHENTICATED: &str = "bindings.a.approles={a},bindings.a.namespaces={a},bindings.a.authenticated=true";
+
     let long = "a".repeat(60);
     for (values, words) in [
         ("repicaCount=3".to_owned(), "additional properties 'repicaCount' not allowed"),
@@ -176,6 +186,7 @@ fn bad_values() -> Result<()> {
     ] {
         ensure_refused(&["--set", &values], words)?;
     }
+
     let output = helm(&["template", &long, ".", "--set=watchNamespace=default"])?;
     ensure!(String::from_utf8(output.stderr)?.contains("must not be longer than 53"), "a long release name");
     Ok(())
@@ -198,16 +209,20 @@ fn unchangeable() -> Result<()> {
     // An upgrade fails if one of these changes.
     ensure!(spec["selector"] == json!({"matchLabels": {"app.kubernetes.io/name": "kubernetes-vault"}}), "{spec}");
     ensure!(spec["serviceName"] == "kubernetes-vault" && spec["podManagementPolicy"] == "Parallel", "{spec}");
+
     let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "raft"}, "spec": {
         "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
     ensure!(spec["volumeClaimTemplates"] == json!([claim]), "{spec}");
     ensure!(spec["template"]["metadata"]["labels"] == spec["selector"]["matchLabels"], "{spec}");
+
     // An update of the chart alone restarts no replica, and neither does another number of them.
     let more = stateful_set(&[arguments[0], "--set=replicaCount=3,commonLabels.a=b"])?;
     ensure!(more["spec"]["template"]["metadata"]["annotations"] == spec["template"]["metadata"]["annotations"]);
     ensure!(more["spec"]["template"]["spec"] == spec["template"]["spec"], "{more}");
+
     let other = stateful_set(&[arguments[0], "--set=config.log.level=warn"])?;
     ensure!(other["spec"]["template"]["metadata"]["annotations"] != spec["template"]["metadata"]["annotations"]);
+
     let about: Value = serde_yaml::from_str(&std::fs::read_to_string(chart().join("Chart.yaml"))?)?;
     let version = env!("CARGO_PKG_VERSION");
     ensure!(about["version"] == version && about["appVersion"] == version, "Chart.yaml: {about}");
@@ -224,6 +239,7 @@ fn openshift() -> Result<()> {
         let pod = &stateful_set(arguments)?["spec"]["template"]["spec"];
         ensure!(pod["securityContext"]["fsGroup"] == group, "{arguments:?}: {pod}");
     }
+
     Ok(())
 }
 
@@ -240,11 +256,14 @@ fn equal_keys() -> Result<()> {
     let schema: Value = serde_json::from_str(&std::fs::read_to_string(chart().join("values.schema.json"))?)?;
     let (mut have, mut allowed) = (BTreeSet::new(), BTreeSet::new());
     compare(&values, &schema, &schema, "", &mut have, &mut allowed);
+
     // Helm sets the first two in a subchart. A template rejects the third with a better message.
     for only_in_schema in [".global", ".enabled", ".vault.token"] {
         ensure!(allowed.remove(only_in_schema), "the schema has no {only_in_schema}");
     }
+
     ensure!(have == allowed, "only in one of them: {:?}", have.symmetric_difference(&allowed));
+
     // The chart itself sets the ports, the namespaces and `raftDir`, and has values of its own for restarts.
     let own = ["kubernetes", "health", "calls", "restarts"];
     let sections = KEYS.iter().filter_map(|key| Some(key.name.split_once('.')?.0));
@@ -259,6 +278,7 @@ fn readme() -> Result<()> {
     let (files, rows) = text.split_once("\n## Values\n").context("the README has no section Values")?;
     let mut documented: BTreeMap<&str, &str> =
         rows.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` | ")).collect();
+
     let values: Value = serde_yaml::from_str(&std::fs::read_to_string(chart().join("values.yaml"))?)?;
     let mut pending: Vec<(String, &Value)> =
         values.as_object().context("no values")?.iter().map(|(key, value)| (key.clone(), value)).collect();
@@ -270,15 +290,18 @@ fn readme() -> Result<()> {
             }
             continue;
         }
+
         let keys = value.as_object().filter(|keys| !keys.is_empty());
         let keys = keys.with_context(|| format!("the chart's README has no row for {name}"))?;
         pending.extend(keys.iter().map(|(key, value)| (format!("{name}.{key}"), value)));
     }
+
     ensure!(documented.is_empty(), "values.yaml has no {:?}", documented.keys());
     for file in std::fs::read_dir(chart().join("values"))? {
         let name = format!("`values/{}`", file?.file_name().display());
         ensure!(files.contains(&name), "the chart's README has no row for {name}");
     }
+
     Ok(())
 }
 
@@ -297,8 +320,10 @@ fn compare(
     if values.is_empty() {
         return;
     }
+
     have.extend(values.keys().map(|key| format!("{path}.{key}")));
     allowed.extend(keys.keys().map(|key| format!("{path}.{key}")));
+
     for (key, value) in values {
         compare(value, &schema["properties"][key], root, &format!("{path}.{key}"), have, allowed);
     }

@@ -25,21 +25,25 @@ const ISSUER: &str = "--set=serviceMonitor.certManager.issuerRef.name=own";
 
 async fn scrape_options(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=scraped";
+
     let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
+
     let node = json!({"sourceLabels": ["__meta_kubernetes_pod_node_name"], "targetLabel": "node"});
     let drop_all = json!([{"action": "drop"}]);
     let values = json!({"watchNamespace": "scraped", "serviceMonitor": {"interval": "1m30s", "scrapeTimeout": "90s",
         "targetLabels": ["team"], "relabelings": [node], "metricRelabelings": drop_all}});
     let values = format!("--set-json={values}");
     done(bed, &["install", "scraped", ".", NAMESPACE, "--create-namespace", MONITORING, &values]).await?;
+
     let stored = bed.kubectl(&["get", "servicemonitor", "kubernetes-vault", NAMESPACE, "-o=jsonpath={.spec}"]).await?;
     let spec: Value = serde_json::from_str(&stored)?;
     let instance = json!({"sourceLabels": ["__meta_kubernetes_pod_name"], "targetLabel": "instance"});
     let endpoint = json!({"port": "metrics", "interval": "1m30s", "scrapeTimeout": "90s",
         "relabelings": [instance, node], "metricRelabelings": drop_all});
     ensure!(spec["endpoints"] == json!([endpoint]) && spec["targetLabels"] == json!(["team"]), "{spec}");
+
     done(bed, &["uninstall", "scraped", NAMESPACE]).await?;
     bed.kubectl(&["delete", "namespace", "scraped", "--wait=false"]).await.map(drop)
 }
@@ -48,22 +52,27 @@ fn alerts() -> Result<()> {
     let mut groups = object("PrometheusRule", &[MONITORING])?["spec"]["groups"].take();
     let groups = groups.as_array_mut().context("no groups")?;
     let name = |rule: &Value| rule["alert"].as_str().unwrap_or_default().to_owned();
+
     // The first alert, and the whole last group.
     let mut disabled = json!({"KubernetesVaultNoLeader": false});
     disabled[name(&groups[0]["rules"].as_array_mut().context("no rules")?.remove(0))] = json!(true);
+
     for rule in groups.pop().context("no group")?["rules"].as_array().context("no rules")? {
         disabled[name(rule)] = json!(true);
     }
+
     for rule in groups.iter_mut().filter_map(|group| group["rules"].as_array_mut()).flatten() {
         rule["labels"]["team"] = json!("a: 'b'");
         let url = format!("https://git.example/kv/docs/runbooks.md#{}", name(rule).to_lowercase());
         rule["annotations"]["runbook_url"] = json!(url);
     }
+
     for prefix in ["https://git.example/kv", "https://git.example/kv/"] {
         let values = json!({"disabled": disabled, "additionalRuleLabels": {"team": "a: 'b'"}, "runbookUrl": prefix});
         let changed = object("PrometheusRule", &[&format!("--set-json=prometheusRule={values}"), MONITORING])?;
         ensure!(changed["spec"]["groups"] == json!(groups), "{prefix}: {changed}");
     }
+
     Ok(())
 }
 
@@ -76,10 +85,12 @@ fn scraper_secret() -> Result<()> {
         let spec = |kind: &str| all.iter().find(|object| object["kind"] == kind).map(|object| &object["spec"]);
         let certificate = spec("Certificate").context("no Certificate")?;
         ensure!(certificate["secretName"] == secret && certificate["issuerRef"] == json!({"name": "own"}));
+
         let tls = &spec("ServiceMonitor").context("no ServiceMonitor")?["endpoints"][0]["tlsConfig"];
         ensure!(tls["cert"]["secret"]["name"] == secret && tls["keySecret"]["name"] == secret, "{tls}");
         ensure!(tls["ca"]["secret"]["name"] == ca, "{tls}");
     }
+
     Ok(())
 }
 
@@ -89,6 +100,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
     shell.one("NAMESPACE=kubernetes-vault; kubectl create namespace $NAMESPACE").await?;
     shell.one("sh deploy/vault/install.sh --apply").await?;
     shell.all(&steps("docs/certificates.md", "prometheus")?).await?;
+
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));
     let values = format!("--set-json=vault.addr={addr},vault.caCert={ca},injection.enabled=false");
     let all = objects(&["--values=cases/gitops.yaml", "--values=cases/cert-manager.yaml", &values])?;
@@ -99,6 +111,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
         Ok(&own.remove(index)["spec"])
     };
     let (issuer, certificate) = (&take("Issuer")?["vault"], take("Certificate")?);
+
     let rbac = file(bed, "rbac.json", &json!({"apiVersion": "v1", "kind": "List", "items": own}).to_string())?;
     bed.kubectl(&["apply", "--validate=strict", "-f", &rbac]).await?;
 
@@ -146,6 +159,7 @@ fn bad_values() -> Result<()> {
     ] {
         ensure_refused(&[MONITORING, "--set", values], words)?;
     }
+
     ensure_refused(&[MONITORING, CERT_MANAGER, ISSUER], "certManager.enabled: metrics are served over http;")?;
     ensure_refused(&[PRODUCTION, MONITORING, CERT_MANAGER], "issuerRef.name is missing")?;
     ensure_refused(&[PRODUCTION, CERT_MANAGER, ISSUER], "set serviceMonitor.enabled=true")

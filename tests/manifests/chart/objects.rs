@@ -31,6 +31,7 @@ fn annotations() -> Result<()> {
             _ => {}
         }
     }
+
     let after = objects(&[&format!("--set-json={values}")])?;
     ensure!(after == expected && after != before, "{after:?}");
     ensure_refused(&["--set=service.annotations.a=true"], "at '/service/annotations/a'")
@@ -41,6 +42,7 @@ fn secret_keys() -> Result<()> {
     let set = object("StatefulSet", &[keys])?;
     let annotations = &set["spec"]["template"]["metadata"]["annotations"];
     ensure!(annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"] == "raft", "{annotations}");
+
     let notes = helm(&["install", "a", ".", "--dry-run=client", "--set=watchNamespace=a", keys])?;
     let notes = String::from_utf8(notes.stdout)?;
     let env = &set["spec"]["template"]["spec"]["containers"][0]["env"];
@@ -48,6 +50,7 @@ fn secret_keys() -> Result<()> {
         let source = json!({"secretKeyRef": {"name": "kubernetes-vault", "key": key}});
         ensure!(env[index] == json!({"name": name, "valueFrom": source}), "{env}");
     }
+
     ensure!(notes.contains("--from-literal=VAULT.url=") && notes.contains("--from-file=1=/dev/stdin"), "{notes}");
     ensure_refused(&["--set=vault.secretKeys.addr=a/b"], "at '/vault/secretKeys/addr'")?;
     ensure_refused(&["--set=vault.secretKeys.addr=token"], "name the same key")?;
@@ -56,10 +59,12 @@ fn secret_keys() -> Result<()> {
 
 async fn extra_objects(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=extra";
+
     let map = |name: &str, value: &str| {
         let metadata = json!({"name": name, "labels": {"extra": "a"}});
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"a": value}})
     };
+
     let two = format!("{}\n---\n{}\n", map("b", "2"), map("c", "3")).replace("\"3\"", r#""{{ "{{" }} .kept }}""#);
     let (first, none) = (map("a", "{{ .Release.Namespace }}"), "{{ if false }}a{{ end }}");
     let found = ["get", "configmap", NAMESPACE, "-l=extra", "-o=jsonpath={.items[*].data.a}"];
@@ -72,6 +77,7 @@ async fn extra_objects(bed: &Testbed) -> Result<()> {
         let data = bed.kubectl(&found).await?;
         ensure!(data == expected, "{entries}: {data}");
     }
+
     done(bed, &["uninstall", "extra", NAMESPACE]).await?;
     ensure!(bed.kubectl(&found).await?.is_empty(), "the release has left an object");
     bed.kubectl(&["delete", "namespace", "extra", "--wait=false"]).await.map(drop)
@@ -79,6 +85,7 @@ async fn extra_objects(bed: &Testbed) -> Result<()> {
 
 fn bad_extra_objects() -> Result<()> {
     const INVALID: &str = "entry a must be valid YAML with apiVersion, kind and metadata.name";
+
     let metadata = json!({"name": "kubernetes-vault"});
     let secret =
         |key: &str| json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, key: {"token": SECRET}});
@@ -93,6 +100,7 @@ fn bad_extra_objects() -> Result<()> {
     ] {
         ensure_refused(&[&format!("--set-json=extraObjects.a={entry}")], words)?;
     }
+
     Ok(())
 }
 

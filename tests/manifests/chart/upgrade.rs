@@ -36,22 +36,28 @@ async fn charts(bed: &Testbed, releases: Vec<Release>) -> Result<()> {
 
 async fn chart_of(bed: &Testbed, commit: &str) -> Result<()> {
     const NAMESPACE: &str = "--namespace=released";
+
     let Some(released) = released(commit)? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
     let selection = [KINDS, NAMESPACE, "--selector=app.kubernetes.io/instance=released"];
+
     // Other cases leave a PriorityClass with the usual name in the shared control plane.
     let own = "--set=watchNamespace=released,persistence.enabled=true,priorityClassName=released";
     for profile in ["cases/sample.yaml", "cases/production.yaml"] {
         let (old_values, new_values) = (format!("--values={old}/{profile}"), format!("--values={profile}"));
         done(bed, &["install", "released", &old, NAMESPACE, "--create-namespace", &old_values, own]).await?;
+
         let before = objects(bed, &selection).await?;
         for values in ["--reuse-values", &new_values] {
             done(bed, &["upgrade", "released", ".", NAMESPACE, values, own]).await?;
             ensure_upgraded(&before, &objects(bed, &selection).await?).context(format!("{profile} {values}"))?;
         }
+
         done(bed, &["rollback", "released", "1", NAMESPACE]).await?;
         ensure_rolled_back(&before, &objects(bed, &selection).await?).context(profile)?;
+
         done(bed, &["uninstall", "released", NAMESPACE]).await?;
     }
+
     Ok(())
 }

@@ -42,6 +42,7 @@ fn calls() -> Result<()> {
         let rules = objects.iter().find_map(|object| object["spec"]["ingress"].as_array()).context("no policy")?;
         ensure!(rules.iter().any(|rule| rule["ports"] == json!([{"port": 45680}])), "{profile}: {rules:?}");
     }
+
     Ok(())
 }
 
@@ -75,6 +76,7 @@ fn renamed() -> Result<()> {
         ensure!(term["labelSelector"] == selector, "{profile}: {term}");
         ensure!(pod["topologySpreadConstraints"][0]["labelSelector"] == selector, "{profile}: {pod}");
     }
+
     Ok(())
 }
 
@@ -86,6 +88,7 @@ fn global() -> Result<()> {
         ensure!(pod["containers"][0]["image"] == "mirror.example/all/kv/a:v1", "{repository}: {pod}");
         ensure!(pod["imagePullSecrets"] == json!([{"name": "a"}, {"name": "b"}]), "{pod}");
     }
+
     Ok(())
 }
 
@@ -93,6 +96,7 @@ fn gitops() -> Result<()> {
     let objects = objects(&[MONITORING, "--set=replicaCount=0"])?;
     ensure!(objects.iter().all(|object| object["kind"] != "Pod"), "the pod of `helm test` would run at once");
     ensure!(objects.iter().any(|object| object["spec"]["replicas"] == 0), "the controller is not stopped");
+
     // Grafana's sidecar writes the keys of all ConfigMaps into one directory.
     let dashboard = objects.iter().find_map(|object| object["data"]["kubernetes-vault.json"].as_str());
     ensure!(dashboard.is_some_and(|json| json.contains("\"panels\"")), "no dashboard has a key of its own");

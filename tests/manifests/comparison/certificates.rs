@@ -119,5 +119,6 @@ fn name_key(key: &Pem, blocks: &[Pem]) -> String {
             return format!("<{} of {}>", key.label, certificate.subject());
         }
     }
+
     format!("<{} of no certificate>", key.label)
 }

@@ -127,9 +127,11 @@ impl<'a> Generator<'a> {
     fn add_secret_annotations(&mut self) {
         let mut files = vec!["password=secret/shop/default#password"];
         files.extend(FILES.into_iter().filter(|_| self.chance(0.25)));
+
         if self.maybe_annotate(0.6, "secret-files", &[&files.join("\n")]) {
             self.maybe_annotate(0.2, "secrets-path", &["/etc/secrets"]);
         }
+
         let lines = ["ADDED=secret/shop/default#password", "app/TEXT=a${vault:secret/shop/default#port}"];
         self.maybe_annotate(0.2, "secret-env", &lines);
         self.maybe_annotate(0.3, "resolve", &["secret/db,configmap/web"]);
@@ -141,6 +143,7 @@ impl<'a> Generator<'a> {
             Kind::Job => &["restart", RELOAD],
             _ => &["restart", "restart", "restart", "restart-containers"],
         };
+
         let share = if self.workload.kind == Kind::Pod { 0.2 } else { 0.5 };
         let reacts = has_secrets && self.maybe_annotate(share, "on-change", reactions);
         let has_readiness = self.maybe_annotate(if reacts { share } else { 0.15 }, "readiness", &["true"]);
@@ -150,6 +153,7 @@ impl<'a> Generator<'a> {
         } else if has_secrets {
             self.maybe_annotate(0.2, "discard-token", &["true", "false"]);
         }
+
         let credentials: &[&str] = match (has_secrets, has_sidecar) {
             (true, _) => &["token", "token", "none"],
             (false, true) => &["token"],
@@ -163,6 +167,7 @@ impl<'a> Generator<'a> {
         if self.workload.option("resolve").is_some() || self.chance(0.1) {
             self.add_objects(&mut app);
         }
+
         if self.chance(0.25) {
             // The log is the only record of what a finished container has seen.
             let script = "env -0; cat /vault/secrets/password 2>/dev/null >/work/password; true";
@@ -172,14 +177,17 @@ impl<'a> Generator<'a> {
                     self.mount(container, json!({"name": "work", "mountPath": "/work"}));
                 }
             }
+
             push(&mut self.workload.pod["spec"]["initContainers"], init);
         }
+
         if self.chance(0.08) {
             let mut writer = self.container("writer", "echo own 2>/dev/null >/written/token; true", false);
             writer["volumeMounts"] = json!([]);
             self.mount(&mut writer, json!({"name": "vault-credentials", "mountPath": "/written"}));
             push(&mut self.workload.pod["spec"]["initContainers"], writer);
         }
+
         self.workload.add_application(app);
         if self.chance(0.25) {
             let mut proxy = self.container("proxy", STAY, false);
@@ -199,12 +207,14 @@ impl<'a> Generator<'a> {
             "volumeMounts": [],
             "securityContext": {"runAsUser": self.pick(&[None, None, None, Some(0), Some(1000), Some(1001)])},
         });
+
         if has_secrets {
             push(&mut container["env"], json!({"name": "VALUE", "value": self.pick(&REFERENCES)}));
         }
         if has_secrets && self.chance(0.7) {
             push(&mut container["env"], json!({"name": "DATABASE_USER", "value": USER}));
         }
+
         if self.chance(if has_secrets { 0.15 } else { 0.5 }) {
             let places = [
                 ("/credentials", ""),
@@ -214,9 +224,11 @@ impl<'a> Generator<'a> {
             ];
             self.mount_ours(&mut container, "vault-credentials", &places);
         }
+
         if self.workload.option("secret-files").is_some() && self.chance(0.3) {
             self.mount_ours(&mut container, "vault-secrets", &[("/secrets", ""), ("/etc/password", "password")]);
         }
+
         container
     }
 
@@ -224,10 +236,12 @@ impl<'a> Generator<'a> {
         let key = json!({"secretKeyRef": {"name": "db", "key": self.pick(&["password", "password", "host"])}});
         push(&mut container["env"], json!({"name": "FROM_SECRET", "valueFrom": key}));
         container["envFrom"] = json!([{"configMapRef": {"name": "plain"}}]);
+
         let mode = self.pick(&[None, Some(0o440), Some(0o400)]);
         let volumes = &mut self.workload.pod["spec"]["volumes"];
         push(volumes, json!({"name": "web", "configMap": {"name": "web"}}));
         push(volumes, json!({"name": "db", "secret": {"secretName": "db", "defaultMode": mode}}));
+
         let sub_path = self.pick(&["", "web.yaml"]);
         self.mount(container, json!({"name": "web", "mountPath": "/etc/web", "subPath": sub_path}));
         self.mount(container, json!({"name": "db", "mountPath": "/etc/db"}));

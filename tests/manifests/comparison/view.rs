@@ -94,6 +94,7 @@ fn of_pod(installation: &Installation, pod: &Value) -> Facts {
     let mut facts = Facts::new();
     facts.insert("phase".to_owned(), text(&pod["status"]["phase"]).to_owned());
     facts.insert(READY.to_owned(), ready.map_or("", |condition| text(&condition["status"])).to_owned());
+
     for container in containers(pod) {
         let name = text(&container["name"]);
         if name.starts_with("vault-") {
@@ -104,6 +105,7 @@ fn of_pod(installation: &Installation, pod: &Value) -> Facts {
             facts.extend(prefixed(name, of_container(installation, pod, container).unwrap_or_default()));
         }
     }
+
     facts
 }
 
@@ -115,12 +117,14 @@ fn of_container(installation: &Installation, pod: &Value, container: &Value) -> 
     let Ok(pid) = node.pid(NAMESPACE, pod, name) else {
         return Some(variables(&node.logs(NAMESPACE, pod, name).ok()?));
     };
+
     let mut facts = variables(&as_text(fs::read(format!("/proc/{pid}/environ")).ok()?));
     for mount in items(&container["volumeMounts"]).filter(|mount| !text(&mount["name"]).starts_with("kube-api-")) {
         let path = text(&mount["mountPath"]);
         facts.insert(format!("may write {path}"), (mount["readOnly"] != true).to_string());
         add_files(&format!("/proc/{pid}/root"), path, &mut facts);
     }
+
     Some(facts)
 }
 
@@ -140,6 +144,7 @@ fn add_files(root: &str, path: &str, facts: &mut Facts) {
         Ok(format!("{:o} {content}", metadata.permissions().mode() & 0o7777))
     };
     facts.insert(format!("file {path}"), describe().unwrap_or_else(|error| error.to_string()));
+
     for entry in fs::read_dir(&local).into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         if !name.starts_with('.') {
@@ -162,6 +167,7 @@ fn as_text(content: Vec<u8>) -> String {
 async fn name_random_values(installation: &Installation, views: &mut Views) -> Result<()> {
     let vault = installation.bed.vault()?;
     let ca = vault.ca().context("Vault serves no TLS")?;
+
     let users = installation.database.users().await?;
     let found = views.values().flat_map(Facts::values).flat_map(|value| TOKEN.find_iter(value));
     let mut valid_tokens = BTreeSet::new();
@@ -170,6 +176,7 @@ async fn name_random_values(installation: &Installation, views: &mut Views) -> R
             valid_tokens.insert(token);
         }
     }
+
     let token =
         |found: &Captures<'_>| if valid_tokens.contains(&found[0]) { "<valid token>" } else { "<revoked token>" };
     let user =

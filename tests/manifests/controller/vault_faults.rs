@@ -36,14 +36,17 @@ async fn sealed_nodes(bed: &Testbed) -> Result<()> {
     let _nodes = AbortOnDropHandle::new(tokio::spawn(serve_nodes(listener, vault, Arc::clone(&are_all_sealed))));
     let aliases: Vec<_> = bed.nodes().iter().map(|node| json!({"ip": node.ip(), "hostnames": ["nodes"]})).collect();
     let patch = json!({"spec": {"template": {"spec": {"hostAliases": aliases}}}});
+
     let shell = Shell::new(bed, false)?;
     let result = async {
         shell.one(&format!("{SET_UP} && {INSTALL} --set vault.addr=http://nodes:{port}")).await?;
         bed.kubectl(&["-n=kubernetes-vault", "patch", "statefulset/kubernetes-vault", "-p", &patch.to_string()])
             .await?;
         bed.kubectl(&["-n=kubernetes-vault", "delete", "pods", "--all"]).await?;
+
         let printed = wait_for_failure(&shell, "explain pod shop/web", "sealed").await?;
         ensure!(printed.contains("waits for Vault, which issues the first certificate"), "{printed}");
+
         are_all_sealed.store(false, Ordering::Relaxed);
         shell.one(ROLLOUT).await.map(drop)
     };

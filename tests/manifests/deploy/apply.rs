@@ -41,6 +41,7 @@ fn manifests() -> Result<Vec<(String, String)>> {
         &["replicated", "--namespace=vault-system", "--watch-namespace=~^team-"],
         &["sample-app", "--namespace=team-a", "--vault-addr=https://vault.example:8200"],
     ];
+
     let all = DOCUMENTED.iter().map(|(_, arguments)| *arguments).chain(more);
     let by_hand = "sample-app/network-policy.yaml";
     let by_hand = (by_hand.to_owned(), std::fs::read_to_string(deploy().join(by_hand))?);
@@ -51,11 +52,13 @@ async fn prepare(bed: &Testbed) -> Result<()> {
     let kinds = file(bed, "kinds.yaml", KINDS)?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
+
     for namespace in NAMESPACES {
         let made = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}).to_string();
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;
         bed.kubectl(&["label", "--overwrite", "namespace", namespace, RESTRICTED]).await?;
     }
+
     Ok(())
 }
 
@@ -65,14 +68,18 @@ async fn twice(bed: &Testbed) -> Result<()> {
         let path = file(bed, "profile.yaml", &manifest)?;
         let apply = ["apply", "--server-side", "--validate=strict", "-f", &path];
         bed.kubectl(&apply).await.with_context(|| name.clone())?;
+
         let before = state(bed, &path).await?;
         bed.kubectl(&apply).await.with_context(|| name.clone())?;
+
         let after = state(bed, &path).await?;
         ensure!(before == after, "{name} was changed by the second time:\n{before:?}\n{after:?}");
+
         // `kubectl diff` exits with 1, and so returns an error, if there is a difference.
         bed.kubectl(&["diff", "--server-side", "-f", &path]).await.with_context(|| name.clone())?;
         clear(bed, &path, &manifest).await?;
     }
+
     Ok(())
 }
 
@@ -80,6 +87,7 @@ async fn twice(bed: &Testbed) -> Result<()> {
 async fn state(bed: &Testbed, path: &str) -> Result<BTreeMap<String, Value>> {
     let list = bed.kubectl(&["get", "-f", path, "-o", "json", "--show-managed-fields"]).await?;
     let list: Value = serde_json::from_str(&list)?;
+
     // kubectl prints a single object without a list.
     let items = list["items"].as_array().cloned().unwrap_or_else(|| vec![list.clone()]);
     let seen = items.into_iter().map(|object| {
@@ -87,6 +95,7 @@ async fn state(bed: &Testbed, path: &str) -> Result<BTreeMap<String, Value>> {
         let name = format!("{} {}/{}", object["kind"], metadata["namespace"], metadata["name"]);
         let applied =
             metadata["managedFields"].as_array().into_iter().flatten().filter(|one| one["operation"] == "Apply");
+
         // Controllers that write the status raise the version as well.
         let version = metadata.get("generation").unwrap_or(&metadata["resourceVersion"]);
         let has_status = object.get("status").is_some() && metadata.get("generation").is_none();
@@ -112,6 +121,7 @@ async fn restricted(bed: &Testbed) -> Result<()> {
     prepare(bed).await?;
     let accounts = || bed.kubectl(&["get", "serviceaccount", "default", "-n", "team-a", "-o", "name"]);
     poll_until("service account", LIMIT, || async { Ok(accounts().await.ok()) }).await?;
+
     for (name, manifest) in manifests()? {
         for object in documents(&manifest)? {
             let Some(template) = object.pointer("/spec/template") else { continue };
@@ -119,11 +129,13 @@ async fn restricted(bed: &Testbed) -> Result<()> {
                 json!({"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"], "spec": template["spec"]});
             pod["metadata"]["name"] = json!("tried");
             pod["metadata"]["namespace"] = json!("team-a");
+
             // Only Pod Security is under test: the service account and the PriorityClass do not exist.
             if let Some(spec) = pod["spec"].as_object_mut() {
                 spec.remove("serviceAccountName");
                 spec.remove("priorityClassName");
             }
+
             let path = file(bed, "pod.json", &pod.to_string())?;
             let tried = bed.kubectl(&["create", "--dry-run=server", "--validate=strict", "-f", &path]).await;
             match (name.as_str(), tried) {
@@ -138,6 +150,7 @@ async fn restricted(bed: &Testbed) -> Result<()> {
             }
         }
     }
+
     Ok(())
 }
 
@@ -151,11 +164,13 @@ async fn strict(bed: &Testbed) -> Result<()> {
     ] {
         let manifest = printed(arguments)?;
         ensure!(manifest.contains(right), "{arguments:?} has no {right}");
+
         let path = file(bed, "wrong.yaml", &manifest.replace(right, wrong))?;
         let tried =
             bed.kubectl(&["apply", "--server-side", "--validate=strict", "--dry-run=server", "-f", &path]).await;
         let error = tried.err().with_context(|| format!("{wrong} was taken"))?;
         ensure!(format!("{error:#}").contains(wrong.trim_end_matches(':')), "{error:#}");
     }
+
     Ok(())
 }

@@ -26,6 +26,7 @@ fn contradictions() -> Result<()> {
             "{arguments:?}: {error}"
         );
     }
+
     Ok(())
 }
 
@@ -34,12 +35,14 @@ fn not_ours() -> Result<()> {
     let foreign = directory.path().join("base");
     std::fs::create_dir(&foreign)?;
     std::fs::write(foreign.join("service.yaml"), "foreign")?;
+
     let path = directory.path().display().to_string();
     let output = run(&["quick-start", "--output-dir", &path])?;
     let error = String::from_utf8(output.stderr)?;
     ensure!(output.status.code() == Some(2) && error.contains("base/service.yaml exists, and"), "{error}");
     ensure!(std::fs::read_to_string(foreign.join("service.yaml"))? == "foreign");
     ensure!(!directory.path().join("quick-start").exists(), "something was written");
+
     std::fs::remove_file(foreign.join("service.yaml"))?;
     let text = printed(&["quick-start", "--output-dir", &path])?;
     ensure!(text.lines().all(|line| std::path::Path::new(line).is_file()), "{text}");

@@ -58,6 +58,7 @@ fn admits(rules: &[NetworkPolicyIngressRule], client: &Client, (protocol, port):
                     && selects(peer.pod_selector.as_ref(), &client.pod)
             })
         });
+
         let to = rule.ports.as_ref().is_none_or(|ports| {
             ports.iter().any(|allowed| {
                 let is_in_range = match allowed.port {

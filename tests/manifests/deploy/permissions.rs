@@ -21,6 +21,7 @@ async fn exactly(bed: &Testbed) -> Result<()> {
         let made = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}).to_string();
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;
     }
+
     let plain = ["production", "--namespace=plain", "--watch-namespace=team-b", "--token-review"];
     for (arguments, own, watched) in [
         (&["one-namespace"][..], "team-a", Some("team-a")),
@@ -29,6 +30,7 @@ async fn exactly(bed: &Testbed) -> Result<()> {
     ] {
         let path = file(bed, "case.yaml", &printed(arguments)?)?;
         bed.kubectl(&["apply", "--server-side", "-f", &path]).await?;
+
         for namespace in [own, "team-a", "team-b", "kube-system"] {
             let found = listed(bed, own, "kubernetes-vault", namespace).await?;
             let usual = listed(bed, own, "default", namespace).await?;
@@ -37,8 +39,10 @@ async fn exactly(bed: &Testbed) -> Result<()> {
             if arguments.contains(&"--token-review") {
                 wanted.insert(("tokenreviews.authentication.k8s.io".to_owned(), String::new(), "create".to_owned()));
             }
+
             ensure!(found == wanted, "{arguments:?}, in {namespace}: it may {found:?}\n\nand uses {wanted:?}");
         }
+
         // The most important promise, so it is tested explicitly.
         let account = format!("--as=system:serviceaccount:{own}:kubernetes-vault");
         for verb in ["get", "list", "watch", "create", "update", "delete"] {
@@ -48,6 +52,7 @@ async fn exactly(bed: &Testbed) -> Result<()> {
             }
         }
     }
+
     Ok(())
 }
 
@@ -58,6 +63,7 @@ fn wanted(own: &str, watched: Option<&str>, namespace: &str) -> BTreeSet<Permiss
         .chain(ca_uses(watched, "kubernetes-vault"))
         .map(|used| used.permission);
     let here = all.filter(|permission| permission.namespace.as_deref().is_none_or(|of| of == namespace));
+
     let permission = |permission: diagnostics::check::permissions::Permission| {
         let group = if permission.group.is_empty() { String::new() } else { format!(".{}", permission.group) };
         (format!("{}{group}", permission.resource), permission.name.unwrap_or_default(), permission.verb.to_owned())
@@ -81,5 +87,6 @@ async fn listed(bed: &Testbed, own: &str, account: &str, namespace: &str) -> Res
             permissions.insert((resource.trim().to_owned(), name.to_owned(), verb.to_owned()));
         }
     }
+
     Ok(permissions)
 }

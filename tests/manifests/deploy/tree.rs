@@ -62,6 +62,7 @@ fn same_tree() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let target = if std::env::var_os(UPDATE).is_some() { deploy() } else { directory.path().to_owned() };
     printed(&["--output-dir", &target.display().to_string()])?;
+
     let (made, kept) = (files(&target)?, files(&deploy())?);
     let names = |files: &BTreeMap<String, String>| -> BTreeSet<String> {
         files.keys().filter(|name| !BY_HAND.iter().any(|by_hand| name.starts_with(by_hand))).cloned().collect()
@@ -71,15 +72,18 @@ fn same_tree() -> Result<()> {
         "deploy/ has not the files that are written: {:?}\n{HOW}",
         names(&made).symmetric_difference(&names(&kept))
     );
+
     for (name, text) in made {
         ensure!(kept.get(&name) == Some(&text), "deploy/{name} is not what is written; {HOW}");
     }
+
     same_copies()
 }
 
 fn same_copies() -> Result<()> {
     let scripts: Vec<String> =
         files(&deploy().join("vault"))?.into_keys().map(|name| format!("vault/{name}")).collect();
+
     let policies: Vec<(String, String)> = files(&deploy().join(POLICIES))?
         .into_keys()
         .map(|name| (format!("{POLICIES}/{name}"), format!("injection/{name}")))
@@ -88,14 +92,17 @@ fn same_copies() -> Result<()> {
     for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(policies).chain(COPIES) {
         same_copy(&deploy().join(source), copy)?;
     }
+
     for (released, source) in RELEASED_VALUES {
         same_copy(&chart().join(format!("values/{source}.yaml")), &format!("cases/{released}.yaml"))?;
     }
+
     let root = chart().canonicalize()?;
     for name in files(&root)?.into_keys() {
         ensure!(root.join(&name).canonicalize()? == root.join(&name), "the chart's {name} is behind a symbolic link");
         ensure!(!name.starts_with("vault/") || scripts.contains(&name), "delete the chart's {name}: deploy/ has none");
     }
+
     Ok(())
 }
 
@@ -105,6 +112,7 @@ fn same_copy(source: &Path, copy: &str) -> Result<()> {
     if std::env::var_os(UPDATE).is_some() {
         std::fs::copy(source, &path)?;
     }
+
     let is_same = std::fs::read(&path).ok() == Some(std::fs::read(source)?);
     ensure!(is_same, "the chart's {copy} is not {}; {HOW}", source.display());
     Ok(())
@@ -124,6 +132,7 @@ fn files(directory: &Path) -> Result<BTreeMap<String, String>> {
             }
         }
     }
+
     Ok(found)
 }
 
@@ -138,8 +147,10 @@ async fn same_objects(bed: &Testbed) -> Result<()> {
                 "deploy/{directory} builds {from_kustomize}\n\nwith kustomize, but the command prints {from_command}"
             );
         }
+
         ensure!(printed.len() == built.len(), "deploy/{directory} makes {} printed are {}", built.len(), printed.len());
     }
+
     with_flags(bed).await
 }
 
@@ -151,10 +162,12 @@ async fn with_flags(bed: &Testbed) -> Result<()> {
         let directory = tempfile::tempdir()?;
         let written = run(&[&arguments[..], &["--output-dir", &directory.path().display().to_string()]].concat())?;
         ensure!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
+
         let path = directory.path().join(profile).display().to_string();
         let built = sorted(documents(&bed.kubectl(&["kustomize", &path]).await?)?);
         ensure!(built == sorted(documents(&printed(&arguments)?)?), "{profile}: {built:?}");
     }
+
     Ok(())
 }
 
@@ -162,19 +175,24 @@ async fn with_flags(bed: &Testbed) -> Result<()> {
 async fn moved(bed: &Testbed) -> Result<()> {
     let directory = tempfile::tempdir()?;
     std::os::unix::fs::symlink(deploy(), directory.path().join("deploy"))?;
+
     let overlay = directory.path().join("overlay");
     std::fs::create_dir(&overlay)?;
+
     for (profile, watched) in [("replicated", None), ("one-namespace", Some("moved"))] {
         let kustomization = format!("namespace: moved\nresources: [../deploy/{profile}]\n");
         std::fs::write(overlay.join("kustomization.yaml"), kustomization)?;
+
         let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
         let file = built.iter().find_map(|object| object["data"]["kubernetes-vault.yml"].as_str());
+
         let environment = |name: &str| match name {
             "VAULT_ADDR" => Some("https://vault.example:8200".to_owned()),
             "VAULT_TOKEN" => Some("hvs.x".to_owned()),
             "POD_NAMESPACE" => Some("moved".to_owned()),
             _ => None,
         };
+
         let kubernetes = Config::parse(file.context("no configuration")?, &environment)?.0.kubernetes;
         ensure!(
             kubernetes.service_namespace == "moved",
@@ -183,6 +201,7 @@ async fn moved(bed: &Testbed) -> Result<()> {
         );
         ensure!(kubernetes.watch_namespace.exact() == watched, "{profile} watches a namespace without its Role");
     }
+
     Ok(())
 }
 
@@ -191,6 +210,7 @@ async fn example_overlay(bed: &Testbed) -> Result<()> {
     let overlay = deploy().join("../examples/overlay");
     let built = documents(&bed.kubectl(&["kustomize", &overlay.display().to_string()]).await?)?;
     let one = |kind: &str| built.iter().find(|object| object["kind"] == kind).with_context(|| format!("no {kind}"));
+
     let pod = &one("StatefulSet")?["spec"]["template"]["spec"];
     let mounted = pod["volumes"].as_array().context("no volumes")?.iter().find(|volume| volume["name"] == "config");
     let name = mounted.and_then(|volume| volume["configMap"]["name"].as_str()).context("no configuration")?;
@@ -198,6 +218,7 @@ async fn example_overlay(bed: &Testbed) -> Result<()> {
         name.strip_prefix("kubernetes-vault-own-").is_some_and(|hash| !hash.is_empty()),
         "a change of the configuration would not replace the replicas: it is called {name}"
     );
+
     let map = built.iter().find(|object| object["kind"] == "ConfigMap" && object["metadata"]["name"] == name);
     let map = map.with_context(|| format!("no ConfigMap {name}"))?;
     let env = pod["containers"][0]["env"].as_array().context("no variables")?;
@@ -211,8 +232,10 @@ fn accepted(configuration: &str, directory: &Path) -> Result<()> {
     // The default path only exists in a pod.
     let token = directory.join("token");
     std::fs::write(&token, "x")?;
+
     let role = "    role: kubernetes-vault\n";
     let configuration = configuration.replace(role, &format!("{role}    tokenPath: {}\n", token.display()));
+
     let environment = |name: &str| match name {
         "VAULT_ADDR" => Some("https://vault.example:8200".to_owned()),
         "POD_NAMESPACE" => Some("kubernetes-vault".to_owned()),

@@ -25,6 +25,7 @@ async fn profiles_of(bed: &Testbed, commit: &str) -> Result<()> {
     let Some(released) = released(commit)? else { return Ok(()) };
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team-a"}}).to_string();
     bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &namespace)?]).await?;
+
     for profile in ["quick-start", "replicated", "production", "external-ca", "one-namespace"] {
         let [old, new] =
             [released.path().join("deploy"), deploy()].map(|root| root.join(profile).display().to_string());
@@ -32,12 +33,15 @@ async fn profiles_of(bed: &Testbed, commit: &str) -> Result<()> {
             bed.kubectl(&["apply", "--server-side", "--force-conflicts", "-k", directory]).await?;
             objects(bed, &["-k", &new, "--ignore-not-found"]).await
         };
+
         let before = apply(&old).await?;
         ensure_upgraded(&before, &apply(&new).await?).context(profile)?;
         ensure_rolled_back(&before, &apply(&old).await?).context(profile)?;
+
         // The namespace stays, because deleting one takes long.
         let others = "--selector=!pod-security.kubernetes.io/enforce";
         bed.kubectl(&["delete", "--wait=false", others, "-k", &new]).await?;
     }
+
     Ok(())
 }

@@ -47,17 +47,22 @@ pub(crate) async fn uninstall(bed: &Testbed, shell: &Shell, commands: &[String])
     let secret = "kubectl -n \"${NAMESPACE:?}\" get secret kubernetes-vault -o jsonpath='{.data.token}' | base64 -d";
     let token = shell.one(secret).await?;
     shell.all(commands).await?;
+
     let mut steps = other_steps(&["clean-up-vault"])?;
     let has_pki = bed.vault()?.read("sys/mounts/pki").await.is_ok();
     steps.retain(|step| has_pki || step != "vault secrets disable pki");
     shell.all(&steps).await?;
+
     let lookup = bed.vault()?.call(reqwest::Method::GET, "auth/token/lookup-self", Some(&token), None).await;
     ensure!(lookup.is_err(), "the controller's token is still valid");
+
     shell.one("vault token lookup").await.context("the reader's own token was revoked")?;
     nothing_is_left(shell).await?;
+
     for path in IN_VAULT.iter().filter(|path| !["sys/auth/approle", "sys/mounts/secret"].contains(path)) {
         ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
     }
+
     Ok(())
 }
 
@@ -72,13 +77,17 @@ async fn nothing_is_left(shell: &Shell) -> Result<()> {
 async fn readme(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     shell.all(&steps("README.md", "install")?).await?;
+
     let printed = shell.all(&steps("README.md", "application")?).await?;
     let password = format!("The password is {}", as_variable(bed, "swordfish"));
     ensure!(printed.contains(&password), "the pod has no password:\n{printed}");
+
     variable_and_file(bed, &shell).await?;
     chart_pods::run(bed, &shell).await?;
+
     let printed = shell.all(&steps("README.md", "replicas")?).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
+
     shell.one("kubectl apply -f $CHART/examples/hello.yaml").await.context("the example is applied again")?;
     shell.one("kubectl delete --cascade=foreground job/hello namespace/shop").await?;
     shell.one("vault policy delete default.hello && vault policy delete shop.web").await?;
@@ -100,6 +109,7 @@ async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
         let line = format!("variable: {}, file: {file}\n", as_variable(bed, "first"));
         poll_until(&line, LIMIT, || async { Ok(bed.logs("shop", &pod, "web")?.contains(&line).then_some(())) }).await?;
     }
+
     let checked = shell.one("kubernetes-vault check --injection -n shop").await?;
     let is_old = !bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR);
     ensure!(checked.contains("node-1") == is_old, "check must name exactly the old nodes:\n{checked}");
@@ -110,10 +120,12 @@ async fn trial(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let printed = shell.all(&other_steps(&["trial", "trial-sample"])?).await?;
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
+
     pods::run(bed, &shell).await?;
     let replicas = replaced(steps("README.md", "replicas")?, "recommended.yaml", "static-token-trial.yaml")?;
     let printed = shell.all(&replicas).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
+
     shell.all(&other_steps(&["variables"])?).await?;
     uninstall(bed, &shell, &other_steps(&REMOVE_RELEASE)?).await
 }
@@ -123,19 +135,25 @@ async fn printed(bed: &Testbed) -> Result<()> {
     let quick_start = printed_commands(&http.one(SETUP).await?);
     http.all(&quick_start).await?;
     http.one("kubectl -n kubernetes-vault rollout status --timeout=120s deployment/kubernetes-vault").await?;
+
     let refused = http.one("sh deploy/vault/pki.sh").await.err().context("pki.sh takes a Vault over http")?;
     ensure!(format!("{refused:#}").contains("needs a Vault that pods reach over https://"), "{refused:#}");
+
     let output = https.one(PKI).await?;
     let serves = "namespaces that start with team-";
     ensure!(output.contains(serves) && page("deploy/production/configmap.yaml")?.contains("\"~^team-\""), "{output}");
+
     https.all(&printed_commands(&output)).await?;
     https.one(WAIT).await?;
+
     // The quick start again, which keeps both Secrets.
     let quick_start = printed_commands(&http.one("sh deploy/vault/setup.sh --apply 2> kept").await?);
     http.all(&quick_start).await?;
+
     let kept = http.one("cat kept").await?;
     let is_secret = |line: &str| line.starts_with("Not changed: the Secret ") && line.ends_with("setup.sh --apply");
     ensure!(kept.lines().count() == 2 && kept.lines().all(is_secret), "a second run says:\n{kept}");
+
     https.one("kubectl -n kubernetes-vault delete pod kubernetes-vault-1").await?;
     https.one(WAIT).await.context("a replica of production does not come back beside the quick start")?;
     https.all(&other_steps(&["variables"])?).await?;
@@ -149,11 +167,14 @@ async fn no_token(bed: &Testbed) -> Result<()> {
     shell.all(&other_steps(&["variables"])?).await?;
     shell.one("PROFILE=one-namespace NAMESPACE=team-a").await?;
     shell.one("kubectl -n team-a create secret generic kubernetes-vault --from-literal=addr=x").await?;
+
     let mut removal = other_steps(&REMOVE_MANIFESTS)?;
     let revoke = removal.pop().filter(|step| step.contains("revoke")).context("nothing is revoked")?;
     shell.all(&removal).await?;
+
     let refused = shell.one(&revoke).await.err().with_context(|| format!("{revoke} takes an empty token"))?;
     ensure!(format!("{refused:#}").contains("TOKEN"), "{refused:#}");
+
     shell.one("vault token lookup").await.context("the reader's own token was revoked")?;
     shell.one("kubectl delete namespace team-a").await.map(drop)
 }
@@ -165,6 +186,7 @@ async fn ended(bed: &Testbed) -> Result<()> {
                   --from-literal=addr=\"$VAULT_ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
     let apply = ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, "kubectl apply -k deploy/quick-start"];
     shell.all(&apply.map(str::to_owned)).await?;
+
     let pods: Api<Pod> = Api::namespaced(bed.client(), "kubernetes-vault");
     poll_until("a controller that has ended", LIMIT, || async {
         let found = pods.list(&ListParams::default()).await?;
@@ -175,8 +197,10 @@ async fn ended(bed: &Testbed) -> Result<()> {
         Ok(ended.then_some(()))
     })
     .await?;
+
     let descriptions = shell.one("kubectl -n kubernetes-vault describe pod").await?;
     ensure!(descriptions.contains("root token"), "the pod does not say why:\n{descriptions}");
+
     let pod = pods.list(&ListParams::default()).await?.items.first().context("no pod")?.name_any();
     ensure!(!descriptions.contains(testbed::ROOT_TOKEN), "{pod} shows the token");
     Ok(())
@@ -191,9 +215,11 @@ async fn lone_service(bed: &Testbed) -> Result<()> {
                   --from-literal=token=\"$(vault token create -role=kubernetes-vault -field=token)\"";
     let setup = "sh deploy/vault/setup.sh --apply";
     shell.all(&[setup, chart, secret, "kubectl apply -f chart.yaml"].map(str::to_owned)).await?;
+
     // The chart's sample expects the controller in another namespace.
     let mut sample = other_steps(&["trial-sample"])?;
     sample[0] = "kubernetes-vault manifests sample-app --namespace=default | kubectl apply -f -".to_owned();
+
     let printed = shell.all(&sample).await;
     shell.one("kubectl delete -f chart.yaml && kubectl delete secret kubernetes-vault").await?;
     ensure!(printed?.contains(READ), "the sample has read no secret");

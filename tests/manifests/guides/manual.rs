@@ -42,9 +42,11 @@ pub(crate) async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> 
     let shell = Shell::new(bed, true)?;
     let result = Box::pin(case(&shell)).await;
     bed.kubectl(&["delete", "--ignore-not-found", "namespace", "shop"]).await?;
+
     for path in ["auth/staging", "auth/staging-jwt", "mounts/staging-pki", "mounts/staging-secret", "mounts/database"] {
         bed.vault()?.delete(&format!("sys/{path}")).await?;
     }
+
     shell.one("vault policy list | grep -E 'shop|staging|hello' | xargs -r -n 1 vault policy delete || true").await?;
     result.and(remove_release(bed).await)
 }
@@ -57,19 +59,24 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
         wait_until_shown(shell, "kubectl -n shop logs deployment/web -c web", FIRST_SECRET, "second-output").await?;
         shell.one("REGISTRY=localhost/kubernetes-vault").await?;
         shows(FIRST_SECRET, "token-output", &follow("token").await?)?;
+
         for marker in ["other-namespace", "other-role-id"] {
             follow(marker).await?;
             wait_until_shown(shell, "kubectl describe pod guest", FIRST_SECRET, &format!("{marker}-output")).await?;
         }
+
         credential_files(shell).await?;
         debug_as_developer(bed).await?;
+
         for marker in ["explain", "check"] {
             let command = block(TROUBLESHOOTING, marker)?;
             wait_until_shown(shell, &command, TROUBLESHOOTING, &format!("{marker}-output")).await?;
         }
+
         follow("clean-up").await.map(drop)
     })
     .await;
+
     let left = ["job/hello", "pod/guest", "configmap/kubernetes-vault-role-ids", "configmap/kubernetes-vault-ca"];
     bed.kubectl(&[&["delete", "--ignore-not-found", "--cascade=foreground"][..], &left].concat()).await?;
     result
@@ -105,13 +112,16 @@ async fn debug_as_developer(bed: &Testbed) -> Result<()> {
         kubectl config view --minify --flatten -o json |
           jq --arg token "$(kubectl -n shop create token developer)" '.users[0].user = {$token}' > developer.json &&
         KUBECONFIG=developer.json VAULT_TOKEN="#;
+
     let shell = Shell::new(bed, true)?;
     shell.one(BECOME_DEVELOPER).await?;
     ensure!(shell.one("! kubectl -n kubernetes-vault get pods").await?.contains("Forbidden"));
+
     shell.all(&[steps(DEBUG, "typo")?, steps(DEBUG, "no-label")?].concat()).await?;
     for marker in ["describe", "refused", "secrets", "lint"] {
         wait_until_shown(&shell, &block(DEBUG, marker)?, DEBUG, &format!("{marker}-output")).await?;
     }
+
     shell.one("kubectl -n shop delete pod no-label").await.map(drop)
 }
 
@@ -125,6 +135,7 @@ async fn credential_files(shell: &Shell) -> Result<()> {
         shell.one(&run).await?;
         wait_until_shown(shell, &format!("kubectl -n shop logs {mode}"), "docs/init-container.md", mode).await?;
     }
+
     Ok(())
 }
 
@@ -305,10 +316,12 @@ async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
     let allow = "sh $CHART/vault/add-application.sh --apply --issue pki/issue/web shop web";
     let printed = shell.one(allow).await?;
     ensure!(printed.contains("no mount for pki/issue/web") && !printed.contains("is ready"), "{printed}");
+
     let pki = "vault secrets enable pki && vault write pki/root/generate/internal common_name=root key_type=ec &&
         vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
     shell.one(pki).await?;
     ensure!(shell.one(allow).await?.contains("is ready"));
+
     let annotations = json!({"pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls"});
     deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
     wait_for_log(shell, "BEGIN CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY").await

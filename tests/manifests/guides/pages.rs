@@ -78,6 +78,7 @@ fn excerpts() -> Result<()> {
     ] {
         ensure!(is_excerpt(shown, printed) == fits, "{shown}");
     }
+
     Ok(())
 }
 
@@ -87,6 +88,7 @@ fn named_tests() -> Result<()> {
     };
     let names: Vec<String> = quoted(&page("docs/contributing/details.md")?).filter(is_test).collect();
     ensure!(names.len() > 10, "{names:?}");
+
     let mut sources = String::new();
     let mut directories: Vec<PathBuf> = ["tests", "crates", "src", "init"].map(|name| repository().join(name)).into();
     while let Some(directory) = directories.pop() {
@@ -99,6 +101,7 @@ fn named_tests() -> Result<()> {
             }
         }
     }
+
     let missing: Vec<&String> = names.iter().filter(|name| !sources.contains(name.as_str())).collect();
     ensure!(missing.is_empty(), "no such tests: {missing:?}");
     Ok(())
@@ -115,6 +118,7 @@ fn named_headings() -> Result<()> {
         let text = page(&format!("docs/{name}.md"))?;
         ensure!(headings.iter().all(|heading| text.contains(heading)), "docs/{name}.md lacks one of {headings:?}");
     }
+
     Ok(())
 }
 
@@ -124,6 +128,7 @@ fn harm(command: &str) -> Option<&'static str> {
         [FALLS_BACK, CHANGES, MAY_BE_EMPTY, ASSIGNED]
             .map(|pattern| Regex::new(pattern).expect("this is a regular expression"))
     });
+
     let [falls_back, changes, may_be_empty, assigned] = &*PATTERNS;
     if command.contains("--from-literal=token") {
         return Some("other users of the machine can read an argument: use standard input");
@@ -131,6 +136,7 @@ fn harm(command: &str) -> Option<&'static str> {
     if falls_back.is_match(command) {
         return Some("with an empty value, the client falls back to the reader's own");
     }
+
     let used = assigned.replace_all(command, "");
     let is_open = changes.is_match(command) && may_be_empty.is_match(&used);
     is_open.then_some("write ${NAME:?}, and assign the output of a command first")
@@ -151,11 +157,13 @@ fn no_harm() -> Result<()> {
     ] {
         ensure!(harm(command).is_some() == is_harmful, "{command}: {:?}", harm(command));
     }
+
     let mut pages: Vec<PathBuf> = vec!["README.md".into(), "CONTRIBUTING.md".into()];
     for directory in ["docs", "docs/contributing", "deploy/vault"] {
         let entries = std::fs::read_dir(repository().join(directory))?;
         pages.extend(entries.filter_map(|entry| Some(Path::new(directory).join(entry.ok()?.file_name()))));
     }
+
     pages.retain(|name| name.extension().is_some());
     let variable = Regex::new(r"([^\\])(\$(\w+|\{[^}]*\}))+")?;
     let mut seen = 0;
@@ -170,10 +178,12 @@ fn no_harm() -> Result<()> {
             all_steps(&path)?.into_iter().chain(quoted(&text)).collect()
         };
         seen += all.len();
+
         for command in all {
             ensure!(harm(&command).is_none(), "{}: {}:\n{command}", name.display(), harm(&command).unwrap_or_default());
         }
     }
+
     ensure!(seen > 200, "only {seen} commands were found");
     Ok(())
 }

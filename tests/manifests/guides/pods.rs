@@ -43,12 +43,15 @@ fn tutorial_manifests() -> Result<()> {
 /// Needs the trial's installation.
 pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     const LABEL: &str = "kubectl label --overwrite namespace default pod-security.kubernetes.io/enforce";
+
     let pod = block(OTHER, "pod")?;
     let path = file(bed, "pod.yaml", &pod.replace("registry.example/", "localhost/"))?;
     shell.one(&format!("{LABEL}=restricted")).await?;
+
     let applied = shell.one(&format!("kubectl apply --validate=strict -f '{path}'")).await;
     shell.one(&format!("{LABEL}-")).await?;
     applied?;
+
     for (container, line) in [("app", "hello from Vault"), ("keep", "Vault accepts the token")] {
         let has_logged = || async {
             // There is no log before the container has started.
@@ -56,5 +59,6 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
         };
         poll_until(line, LIMIT, has_logged).await?;
     }
+
     shell.one("kubectl wait --for=condition=Ready pod/sample && kubectl delete pod sample").await.map(drop)
 }

@@ -40,29 +40,37 @@ async fn installed(bed: &Testbed) -> Result<()> {
     let pki = format!("NAMESPACE={SYSTEM} {PKI}");
     shell.one("sh deploy/vault/setup.sh").await?;
     shell.one(&pki).await?;
+
     // Both scripts can run again in any order: neither revokes what the other has granted.
     let output = shell.one("sh deploy/vault/setup.sh").await?;
     ensure!(output.ends_with("\n  sh deploy/vault/pki.sh\n"), "{output}");
+
     let output = shell.one(&pki).await?;
     ensure!(output.contains(&format!("kubernetes-vault manifests production --namespace={SYSTEM}")), "{output}");
+
     // Replicas of another installation would be refused certificates for its names, so it needs its own PKI role.
     let refused = shell.one("sh deploy/vault/pki.sh").await.err().context("two installations share a PKI role")?;
     ensure!(format!("{refused:#}").contains("lacks kubernetes-vault://kubernetes-vault/"), "{refused:#}");
+
     fail_to_log_in(bed).await?;
     let own = "kubernetes-vault manifests production --bindings";
     shell.one(&format!("{own} --namespace={SYSTEM} --watch-namespace='~^team-' > kubernetes-vault.yaml")).await?;
+
     let namespace = format!("NAMESPACE={SYSTEM}");
     shell.all(&replaced(other_steps(&["variables"])?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
     shell.all(&other_steps(&["secrets"])?).await?;
     shell.all(&replaced(other_steps(&["kustomize"])?, PROFILE, OWN)?).await?;
+
     let printed = shell.all(&other_steps(&["sample"])?).await?;
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
+
     apart(bed).await?;
     let sample = format!("kubernetes-vault manifests sample-app --namespace={TEAM}");
     // The first pod does not authenticate, and the second does.
     for flags in ["--mode=secret-id", &format!("--mode=wrapped-secret-id --controller-namespace={SYSTEM}")] {
         shell.one(&format!("{sample} {flags} | kubectl apply --server-side -f -")).await?;
     }
+
     let pods: Api<Pod> = Api::namespaced(bed.client(), TEAM);
     poll_until("three applications that have read their secret", LIMIT, || async {
         let pods = pods.list(&ListParams::default()).await?;
@@ -74,6 +82,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
         Ok((pods.iter().filter(has_read).count() == 3).then_some(()))
     })
     .await?;
+
     // The example's bindings are not enforced, and do not match the sample application.
     let check = "kubectl -n vault-system exec service/kubernetes-vault -- kubernetes-vault check --all-pods";
     let checked = shell.one(check).await?;
@@ -81,6 +90,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
     let missing =
         "no binding allows the service account default in the namespace team-a to have the AppRole sample-app";
     ensure!(words.contains("without a binding: 3") && words.contains(missing), "{checked}");
+
     shell.one(&format!("kubectl delete namespace {TEAM}")).await?;
     uninstall(bed, &shell, &replaced(other_steps(&REMOVE_MANIFESTS)?, PROFILE, OWN)?).await
 }
@@ -122,5 +132,6 @@ async fn logs(bed: &Testbed) -> String {
             }
         }
     }
+
     logs
 }

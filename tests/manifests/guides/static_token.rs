@@ -20,6 +20,7 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
     let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
     bed.kubectl(&["wait", "--for=condition=Established", "--timeout=60s", "-f", &kinds]).await?;
+
     let install = other_steps(&["variables", "vault", "secrets", tool, "sample"])?;
     // The testbed does not serve logs to Helm.
     let install: Vec<String> = install.iter().map(|command| command.replace(" --logs", "")).collect();
@@ -58,13 +59,16 @@ async fn helm(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     let printed = follow(bed, &shell, "helm", &with_static_token(MONITORING, "enable")?).await?;
     ensure!(printed.contains("Phase:          Succeeded"), "helm test has not passed:\n{printed}");
+
     let kept = shell.one("kubectl -n kubernetes-vault get pod kubernetes-vault-test").await;
     kept.context("Helm 3 cannot show the log of a test whose pod is deleted")?;
+
     let scale = with_static_token("docs/operations.md", "scale-with-helm")?;
     for scale in [replaced(scale.clone(), "replicaCount: 3", "replicaCount: 1")?, scale] {
         shell.all(&scale).await?;
         shell.one(WAIT).await?;
     }
+
     shell.one("kubectl -n team-a rollout restart deployment/sample-app").await?;
     shell.one("kubectl -n team-a rollout status deployment/sample-app").await?;
     remove(bed, &REMOVE_RELEASE).await

@@ -36,6 +36,7 @@ fn commands<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
         }
         continues = ["\\", "&&", "|"].iter().any(|end| line.ends_with(end));
     }
+
     found
 }
 
@@ -91,6 +92,7 @@ pub(crate) fn is_excerpt(shown: &str, printed: &str) -> bool {
     static DURATION: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\b(\d+m)?\d{1,3}(\.\d+)? ?m?s\b( \(x\d+ over \w+\))?").expect("this is a regular expression")
     });
+
     let normal = |text| DURATION.replace_all(text, "1s").split_whitespace().collect::<Vec<_>>().join(" ");
     let printed = normal(printed);
     let mut parts = shown.split("...").map(normal);

@@ -25,10 +25,12 @@ pub(crate) fn released_paths(commit: &str, paths: &[&str]) -> Result<Option<Temp
     let archive = directory.path().join("released.tar");
     let mut git = Command::new("git");
     git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).arg(commit).args(paths);
+
     if !git.output().is_ok_and(|output| output.status.success()) {
         println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
         return Ok(None);
     }
+
     let status = Command::new("tar").arg("-xf").arg(&archive).current_dir(&directory).status()?;
     ensure!(status.success(), "tar: {status}");
     Ok(Some(directory))
@@ -43,6 +45,7 @@ pub(crate) async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects
         object["status"].take();
         found.insert(name, object);
     }
+
     ensure!(found.len() > 5, "{selection:?} finds only {:?}", found.keys());
     Ok(found)
 }
@@ -53,11 +56,13 @@ pub(crate) fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
         let file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
         Ok(json!([file["bindings"], object["data"]["bindings.yaml"]]))
     };
+
     for (name, old) in before {
         let new = after.get(name).with_context(|| format!("{name} was removed"))?;
         ensure!(new["metadata"]["uid"] == old["metadata"]["uid"], "{name} was replaced");
         ensure!(bindings(new)? == bindings(old)?, "the bindings of {name} have changed: {new}");
     }
+
     ensure!(before != after, "the upgrade has changed nothing");
     Ok(())
 }

@@ -14,6 +14,7 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
         environment::replaced(release).await.context("vault-secret-env")?;
         environment::doubtful_texts(release).await.context("texts that need a warning")?;
         environment::inside_values(release).await.context("references inside values")?;
+
         environment::certificates(release).await.context("certificates for the pod")?;
         secrets_path(release).await.context("vault-secrets-path")?;
         own_mount(release).await.context("a mount at another path")?;
@@ -21,11 +22,14 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
         owners(release).await.context("owners of files")?;
         backups(release).await.context("Velero")?;
         references(release).await.context("the table of references")?;
+
         let stored = release.accepted(&pod(&[], json!({}))).await?;
         ensure!(init_variable(&stored, "CALL_AFTER")["value"] == "2s", "a blocked push leads to no call: {stored}");
+
         for windows in [json!({"os": {"name": "windows"}}), json!({"nodeSelector": {"kubernetes.io/os": "windows"}})] {
             release.refuses(&pod(&[], windows), &["needs Linux"]).await?;
         }
+
         Ok(())
     })
     .await
@@ -41,6 +45,7 @@ async fn secrets_path(release: &Release<'_>) -> Result<()> {
 async fn own_mount(release: &Release<'_>) -> Result<()> {
     let mut app = container("app", &[]);
     app["volumeMounts"] = json!([{"name": "vault-secrets", "mountPath": "/etc/tls"}]);
+
     let volumes = json!([{"name": "data", "emptyDir": {}}, {"name": "vault-secrets", "emptyDir": {}}]);
     let stored = release.accepted(&pod(&[FILES], json!({"containers": [app], "volumes": volumes}))).await?;
     let volumes = &stored["spec"]["volumes"];
@@ -53,9 +58,11 @@ async fn pod_resources(release: &Release<'_>) -> Result<()> {
     let small = json!({"cpu": "200m", "memory": "48Mi"});
     let mut app = container("app", &[]);
     app["resources"] = json!({"requests": small});
+
     for resources in [json!({"limits": small}), json!({"requests": small}), json!({"limits": {"cpu": "1"}})] {
         release.accepted(&pod(&[("keep", "true")], json!({"containers": [app], "resources": resources}))).await?;
     }
+
     Ok(())
 }
 
@@ -67,6 +74,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
         let lines = format!("a=secret/a#k\nkey=secret/a#key {option}\n");
         pod(&[("secret-files", &lines)], json!({"containers": containers, "securityContext": {"fsGroup": group}}))
     };
+
     for (option, users, group, owner) in [
         ("mode=0600", &[Some(999), Some(999)][..], Some(1), Some(999)),
         ("decode=base64 mode=440", &[Some(999)], None, Some(999)),
@@ -78,6 +86,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
         let context = &stored["spec"]["initContainers"][0]["securityContext"];
         ensure!(context["runAsUser"] == json!(owner), "{option} for {users:?}: {context}");
     }
+
     release.refuses(&with("mode=0600", &[Some(1), Some(2)], None), &["name the owner in vault-run-as-user"]).await
 }
 
@@ -86,6 +95,7 @@ async fn backups(release: &Release<'_>) -> Result<()> {
     let mut given = pod(&[FILES], with_env(&[("A", "vault:secret/a#k")]));
     given["metadata"]["annotations"][&excludes] = json!("cache,vault-env");
     given["metadata"]["annotations"][BACKUP] = json!("data,vault-secrets");
+
     let stored = release.accepted(&given).await?;
     ensure!(stored["metadata"]["annotations"][&excludes] == "cache,vault-env,vault-credentials", "{stored}");
     Ok(())
@@ -101,6 +111,7 @@ async fn references(release: &Release<'_>) -> Result<()> {
         let found = [verdict(release, &labelled).await?, verdict(release, &injected).await?];
         ensure!(found == [mutating, validating], "{value}: {found:?}");
     }
+
     Ok(())
 }
 

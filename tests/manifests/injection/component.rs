@@ -25,9 +25,11 @@ fn template(options: &Value, spec: &Value) -> Value {
     let mut template = json!({"metadata": {"labels": {"app": "a", LABEL: "shop.db"}}, "spec": spec});
     // The name of that volume is random.
     template["spec"]["automountServiceAccountToken"] = json!(false);
+
     for (name, value) in options.as_object().into_iter().flatten() {
         template["metadata"]["annotations"][format!("pod.boostport.com/vault-{name}")] = value.clone();
     }
+
     template
 }
 
@@ -72,11 +74,13 @@ async fn build(bed: &Testbed, namespace: &str, objects: &[Value]) -> Result<Vec<
     let directory = tempfile::tempdir()?;
     let component = directory.path().join("injection");
     std::fs::create_dir(&component)?;
+
     for entry in std::fs::read_dir(deploy().join("components/injection"))? {
         let entry = entry?;
         let text = std::fs::read_to_string(entry.path())?.replace("://kubernetes-vault/", &format!("://{namespace}/"));
         std::fs::write(component.join(entry.file_name()), text)?;
     }
+
     std::fs::write(directory.path().join("objects.json"), list(objects))?;
     let kustomization = "resources: [objects.json]\ncomponents: [injection]\nsortOptions: {order: fifo}\n";
     std::fs::write(directory.path().join("kustomization.yaml"), kustomization)?;
@@ -148,6 +152,7 @@ async fn with_role(bed: &Testbed) -> Result<()> {
         workload("apps/v1", "Deployment", "a", &template(&json!({"secret-files": FILES, "keep": "true"}), &crowded()));
     let labelled: Value = serde_json::from_str(&labelled.to_string().replace(LABEL, "pod.boostport.com/vault-role"))?;
     let built = build(bed, "a", std::slice::from_ref(&labelled)).await?.remove(0);
+
     let values = "--set=serviceAccountLogin.enabled=true,vault.addr=https://vault";
     let release = Release::install(bed, "component-role", &[values]).await?;
     let compared = async {
@@ -157,6 +162,7 @@ async fn with_role(bed: &Testbed) -> Result<()> {
             container["env"].as_array_mut().context("no variables")?.truncate(3);
             container["envFrom"] = json!([{"configMapRef": {"name": "kubernetes-vault-login"}}]);
         }
+
         ensure!(found == expected, "the component makes {found}\n\nand the policy {expected}");
         Ok(())
     };
@@ -170,9 +176,11 @@ async fn kinds(bed: &Testbed) -> Result<()> {
         all.extend(["Deployment", "StatefulSet", "DaemonSet"].map(|kind| workload("apps/v1", kind, "a", template)));
         all
     };
+
     let plain = template(&json!({}), &bare());
     let mut unlabelled = workload("apps/v1", "Deployment", "unlabelled", &json!({"spec": bare()}));
     unlabelled["metadata"] = json!({"name": "unlabelled"});
+
     let written_out = json!({"initContainers": [{"name": "own", "image": "a"}], "containers": bare()["containers"],
         "volumes": [{"name": "own", "emptyDir": {}}]});
     let written_out = template(&json!({"approle": "a", "init-container": "own"}), &written_out);
@@ -182,9 +190,11 @@ async fn kinds(bed: &Testbed) -> Result<()> {
         workload("v1", "Service", "a", &plain),
         workload("other.example/v1", "Job", "a", &plain),
     ];
+
     let built = build(bed, "a", &[&all(&plain)[..], &others].concat()).await?;
     let changed = &built[2]["spec"]["template"];
     ensure!(changed["spec"]["initContainers"][0]["name"] == "vault-init", "{changed}");
+
     let expected = [&all(changed)[..], &others].concat();
     ensure!(built == expected, "the component makes {}\n\nnot {}", list(&built), list(&expected));
     // A base and its overlay may both have the component.
@@ -213,5 +223,6 @@ async fn refusals(bed: &Testbed) -> Result<()> {
         let error = format!("{:#}", built.err().with_context(|| format!("{template} was accepted"))?);
         ensure!(error.contains(words), "{template}: {error}");
     }
+
     Ok(())
 }

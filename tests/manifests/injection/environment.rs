@@ -103,5 +103,6 @@ pub(super) async fn certificates(release: &Release<'_>) -> Result<()> {
             .map(|name| init_variable(&stored, name)["valueFrom"]["fieldRef"]["fieldPath"].as_str());
         ensure!(fields == ["metadata.name", "metadata.namespace", "status.podIP"].map(Some), "{stored}");
     }
+
     Ok(())
 }

@@ -37,6 +37,7 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
     with_release(bed, "golden", &[VALUES], async |release| {
         create_namespace(bed, UNWATCHED).await?;
         wait_for_role_policies(release, &pods).await?;
+
         let mut results = Files::new();
         for (name, pod) in &pods {
             let mut result = admit(release, pod).await.with_context(|| name.clone())?;
@@ -44,9 +45,11 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
                 ensure!(result.starts_with("refused:") && result.contains("RestartAllContainers"), "{result}");
                 result = fs::read_to_string(directory.join("results").join(name))?;
             }
+
             ensure!(result.starts_with("refused:") == name.starts_with("refused-"), "{name} gives {result}");
             results.insert(name.clone(), result);
         }
+
         released_pods_are_admitted(release).await?;
         let path = directory.join("results");
         if std::env::var_os(UPDATE).is_some() { write(&path, &results) } else { compare(&read(&path)?, &results) }
@@ -76,6 +79,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
         }
         files.extend(paths.into_iter().flatten());
     }
+
     let mut lint = std::process::Command::new(programs::controller()?);
     let output = lint.args(["lint", "-o=json"]).args(files).current_dir(directory).output()?;
     let report: Value = serde_json::from_slice(&output.stdout)?;
@@ -90,6 +94,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
     const PODS: &str = "tests/manifests/injection/golden/pods";
     const FIRST_WITH_GOLDEN_PODS: &str = "0.5.0";
+
     for releases::Release { commit, .. } in releases::since(FIRST_WITH_GOLDEN_PODS) {
         let Some(released) = released_paths(commit, &[PODS])? else { continue };
         for (name, pod) in read(&released.path().join(PODS))? {
@@ -100,6 +105,7 @@ async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
             ensure!(!result.starts_with("refused:"), "the release {commit} admits {name}, and now it is {result}");
         }
     }
+
     Ok(())
 }
 
@@ -123,9 +129,11 @@ async fn admit(release: &Release<'_>, text: &str) -> Result<String> {
             return Ok(format!("refused: |-\n  {cause}\n"));
         }
     };
+
     let metadata = stored["metadata"].as_object_mut().context("no metadata")?;
     metadata.retain(|name, _| ["name", "labels", "annotations"].contains(&name.as_str()));
     stored.as_object_mut().context("not an object")?.remove("status");
+
     let random_name = Regex::new("kube-api-access-[a-z0-9]{5}")?;
     Ok(random_name.replace_all(&serde_yaml::to_string(&stored)?, "kube-api-access").into_owned())
 }
@@ -150,9 +158,11 @@ fn write(directory: &Path, files: &Files) -> Result<()> {
     if directory.exists() {
         fs::remove_dir_all(directory)?;
     }
+
     fs::create_dir(directory)?;
     for (name, content) in files {
         fs::write(directory.join(name), content)?;
     }
+
     Ok(())
 }

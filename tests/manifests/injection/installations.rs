@@ -23,6 +23,7 @@ pub(super) async fn settings(bed: &Testbed) -> Result<()> {
         "env": [{"name": "TEXT", "value": TEXT}, proxy, {"name": "SECRET_REFRESH_INTERVAL", "value": "1h"}],
     }});
     let values = file(bed, "injection.yaml", &serde_yaml::to_string(&values)?)?;
+
     // The second branch is text of the pattern. As CEL, it would match every namespace.
     let watched = r#"--set-literal=watchNamespace=~^SETTINGS-\w+|x("\) \|\| true \|\| \(")"#;
     let release = Release::apply(bed, "settings", &["--values", &values, watched]).await?;
@@ -37,14 +38,17 @@ async fn with_settings(release: &Release<'_>, proxy: &Value) -> Result<()> {
     let stored = release.accepted(&pod(&[("keep", "true"), ("refresh-interval", "1m")], spec)).await?;
     let init = &stored["spec"]["initContainers"][0];
     ensure!(init["image"] == "mirror.example/init:1" && init["imagePullPolicy"] == "Always", "{init}");
+
     let requests = json!({"cpu": "500m", "memory": "8Mi", "ephemeral-storage": "1Mi"});
     ensure!(init["resources"] == json!({"requests": requests, "limits": {"memory": "64Mi"}}), "{init}");
+
     // Calls are off, so there is no CALL_AFTER.
     let variables = ["VAULT_ROLE_ID", "BARE_TOKEN", "SECRET_REFRESH_INTERVAL", "TEXT", "HTTPS_PROXY"];
     ensure!(names(&init["env"]) == variables, "{init}");
     ensure!(init_variable(&stored, "VAULT_ROLE_ID")["valueFrom"]["configMapKeyRef"]["name"] == "123", "{init}");
     ensure!(init["env"][2]["value"] == "1m" && init["env"][3]["value"] == TEXT && init["env"][4] == *proxy, "{init}");
     ensure!(names(&stored["spec"]["imagePullSecrets"]) == ["own", "both", "ours"], "{stored}");
+
     let identity = &named(&stored["spec"]["volumes"], "vault-identity")["projected"]["sources"];
     ensure!(identity[0]["serviceAccountToken"]["audience"] == "kubernetes-vault://settings/other", "{identity}");
     ensure!(identity[1]["configMap"]["name"] == "other-ca", "{identity}");
@@ -65,9 +69,11 @@ pub(super) async fn two(bed: &Testbed) -> Result<()> {
                 let identity = &named(&stored["spec"]["volumes"], "vault-identity")["projected"]["sources"][0];
                 let audience = wire::proof::audience(release.name, "kubernetes-vault");
                 ensure!(identity["serviceAccountToken"]["audience"] == audience, "{stored}");
+
                 // Either policy may answer first.
                 release.refuses(&pod(&[("keep", "yes")], json!({})), &["vault-keep must be"]).await?;
             }
+
             Ok(())
         })
         .await

@@ -20,18 +20,23 @@ pub(super) async fn guarded(bed: &Testbed) -> Result<()> {
             poll_until(start, LIMIT, has_it).await
         };
         wait_for("warned").await?;
+
         for kind in ["StatefulSet", "DaemonSet", "CronJob"] {
             let result = removal(&release.namespace, kind).await?;
             ensure!(result.contains(&format!("first give the {kind} the annotation")), "{result}");
         }
+
         create_namespace(bed, "unwatched").await?;
         ensure!(removal("unwatched", "Deployment").await? == "passed");
+
         Release::apply(bed, "removal", &[ONLY_THIS_POLICY, "--set=injection.labelRemoval=refuse"]).await?;
         wait_for("refused").await?;
+
         for (old, new, words) in updates(&labelled) {
             let result = update(bed, &release.namespace, "Deployment", &old, &new).await?;
             ensure!(result.contains(words), "from {old} to {new}: {result}");
         }
+
         Ok(())
     })
     .await
@@ -42,17 +47,22 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     let container = |field: &str, item: Value| json!({"containers": [{"name": "app", "image": "app", field: [item]}]});
     let env_from = container("envFrom", json!({"secretRef": {"name": "db"}}));
     let plain = |spec: &Value| unlabelled(&pod(&[], spec.clone()));
+
     let mut with_role = unlabelled(labelled);
     with_role["metadata"]["labels"][format!("{PREFIX}role")] = json!("a");
+
     let ignoring = pod(&[IGNORE], labelled["spec"].clone());
     let mut on_purpose = unlabelled(labelled);
     on_purpose["workloadAnnotations"] = ignoring["metadata"]["annotations"].clone();
+
     let mut before_undo = labelled.clone();
     before_undo["workloadAnnotations"] = on_purpose["workloadAnnotations"].clone();
+
     // The search for so many objects exceeds the policy's budget.
     let names = format!("{}secret/db", "secret/a,".repeat(5_000));
     let mut huge = env_from.clone();
     huge["containers"][0]["env"] = (0..200).map(|number| from_secret(&format!("A{number}"), "db")).collect();
+
     let mut all = vec![
         (labelled.clone(), with_role.clone(), "passed"),
         (with_role, unlabelled(labelled), "still has references"),
@@ -70,6 +80,7 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
         (pod(&[RESOLVE], env_from.clone()), plain(&container("env", from_secret("A", "real"))), "passed"),
         (pod(&[("resolve", &names)], huge.clone()), plain(&huge), "passed"),
     ];
+
     for spec in [
         container("env", from_secret("A", "db")),
         env_from,
@@ -78,6 +89,7 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     ] {
         all.push((pod(&[RESOLVE], spec.clone()), plain(&spec), "still reads secret/db"));
     }
+
     all
 }
 
@@ -90,12 +102,14 @@ pub(super) fn unlabelled(pod: &Value) -> Value {
 pub(super) fn workload(kind: &str, pod: &Value) -> Value {
     let mut template = json!({"metadata": pod["metadata"], "spec": pod["spec"]});
     template["metadata"]["labels"]["app"] = json!("web");
+
     let (version, spec) = if kind == "CronJob" {
         template["spec"]["restartPolicy"] = json!("Never");
         ("batch/v1", json!({"schedule": "@yearly", "jobTemplate": {"spec": {"template": template}}}))
     } else {
         ("apps/v1", json!({"selector": {"matchLabels": {"app": "web"}}, "template": template}))
     };
+
     let metadata = json!({"name": "web", "annotations": pod["workloadAnnotations"]});
     json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
 }
@@ -105,6 +119,7 @@ async fn update(bed: &Testbed, namespace: &str, kind: &str, old: &Value, new: &V
     let group = if kind == "CronJob" { "batch" } else { "apps" };
     let list = format!("/apis/{group}/v1/namespaces/{namespace}/{}s", kind.to_lowercase());
     super::post(bed, &list, &workload(kind, old)).await?.map_err(anyhow::Error::msg)?;
+
     let request = http::Request::put(format!("{list}/web")).header("content-type", "application/json");
     let response = bed.client().send(request.body(serde_json::to_vec(&workload(kind, new))?.into())?).await?;
     bed.client().request_text(http::Request::delete(format!("{list}/web")).body(Vec::new())?).await?;

@@ -17,11 +17,13 @@ pub(super) async fn warned(bed: &Testbed) -> Result<()> {
         let forgotten = plain(&[], REFERENCE);
         let is_active = async || Ok((create(bed, &release.namespace, &forgotten).await? != "passed").then_some(()));
         poll_until("the warning", LIMIT, is_active).await?;
+
         for (object, words) in objects() {
             let result = create(bed, &release.namespace, &object).await?;
             ensure!(result.contains(words) && !result.starts_with("refused"), "{object}: {result}");
             ensure!(!result.contains(REFERENCE), "a warning repeats a value: {result}");
         }
+
         create_namespace(bed, "unwatched").await?;
         ensure!(create(bed, "unwatched", &forgotten).await? == "passed");
         Ok(())
@@ -40,6 +42,7 @@ pub(super) fn rendering() -> Result<()> {
         ensure!(all.contains("vault-kubernetes-vault-no-effect") == has_policy, "{values}");
         ensure!(all.contains("ignoreMissingLabel: true") != has_events, "{values}");
     }
+
     Ok(())
 }
 
@@ -52,11 +55,14 @@ fn objects() -> Vec<(Value, &'static str)> {
     let forgotten = plain(&[], REFERENCE);
     let mut misspelt = plain(&[], "text");
     misspelt["metadata"]["labels"][format!("{PREFIX}app-role")] = json!("a");
+
     let mut outside = workload("Deployment", &plain(&[], "text"));
     outside["metadata"]["labels"] = json!({format!("{PREFIX}approle"): "a"});
+
     let in_init_container = json!({"initContainers": [container("init", &[("A", REFERENCE)])]});
     let mut job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"generateName": "web-"}});
     job["spec"] = workload("CronJob", &forgotten)["spec"]["jobTemplate"]["spec"].take();
+
     // The search in this value exceeds the policy's budget.
     let huge = plain(&[], &"vault:".repeat(200_000));
     let mut all = vec![
@@ -70,10 +76,13 @@ fn objects() -> Vec<(Value, &'static str)> {
         (workload("Deployment", &pod(&[], forgotten["spec"].clone())), "passed"),
         (plain(&[("refresh", "1")], "text"), "passed"),
     ];
+
     let kinds = ["Deployment", "StatefulSet", "DaemonSet", "CronJob"];
     all.extend(kinds.map(|kind| (workload(kind, &forgotten), HAS_REFERENCE)));
+
     let texts = ["vault:8200/ui#a", "vault: fix auth/jwt (#412)", "$${vault:a/b#k}", "https://vault:8200/ui#a"];
     all.extend(texts.map(|text| (plain(&[], text), "passed")));
+
     let exemptions = [("unresolved-references", "ignore"), ("literal-env", "true"), ("init-container", "install")];
     all.extend(exemptions.map(|option| (plain(&[option], REFERENCE), "passed")));
     all

@@ -102,10 +102,12 @@ impl<'a> Release<'a> {
         let mut deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
             "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template}});
         deployment["spec"]["template"]["metadata"]["labels"]["app"] = json!("web");
+
         let path = format!("/apis/apps/v1/namespaces/{}/deployments?dryRun=All", self.namespace);
         if let Err(message) = post(self.bed, &path, &deployment).await? {
             bail!("{pod} is refused as a Deployment: {message}");
         }
+
         match dry_run(self.bed, &self.namespace, pod).await? {
             Ok(stored) => Ok(stored),
             Err(message) => bail!("{pod} is refused: {message}"),
@@ -143,6 +145,7 @@ impl<'a> Release<'a> {
         self.bed
             .kubectl(&["delete", "--ignore-not-found", kinds, &name, &name.replace("-validation", "-role-validation")])
             .await?;
+
         // The API server notices that within a second.
         poll_until("the removal of the policies", LIMIT, || async {
             Ok(match dry_run(self.bed, &self.namespace, &pod(&[], json!({}))).await? {
@@ -200,6 +203,7 @@ fn pod(options: &[(&str, &str)], mut spec: Value) -> Value {
     if spec["automountServiceAccountToken"].is_null() {
         spec["automountServiceAccountToken"] = json!(false);
     }
+
     let annotations: Value = options.iter().map(|(name, value)| (format!("{PREFIX}{name}"), *value)).collect();
     let metadata =
         json!({"name": "pod", "labels": {format!("{PREFIX}approle"): "shop.db"}, "annotations": annotations});

@@ -33,6 +33,7 @@ fn chart() -> Value {
     app["env"] = json!([from_secret("A", "db"), from_secret("OTHER", "other"), optional]);
     app["envFrom"] = json!([{"configMapRef": {"name": "all"}, "prefix": "P_"}]);
     app["volumeMounts"] = json!([{"name": "password", "mountPath": "/password"}, {"name": "config", "mountPath": "/c", "subPath": "a$(A)"}]);
+
     let item = json!({"key": "a", "path": "a$(A)", "mode": 0o555});
     let volumes = json!([
         {"name": "password", "secret": {"secretName": "db"}},
@@ -56,22 +57,27 @@ async fn named_objects(release: &Release<'_>) -> Result<()> {
     let env =
         json!([own[0], second_definition("A", "VAULT_KEY_0"), own[1], own[2], second_definition("B", "VAULT_KEY_2")]);
     ensure!(spec["containers"][0]["env"] == env, "{spec}");
+
     let mounts = &spec["containers"][0]["volumeMounts"];
     ensure!(named(mounts, "vault-credentials").is_null(), "the container sees the token: {mounts}");
+
     for name in ["password", "config"] {
         ensure!(named(&spec["volumes"], name)["emptyDir"]["medium"] == "Memory", "{spec}");
         ensure!(named(mounts, name)["readOnly"] == true, "{mounts}");
         let ours = named(&spec["initContainers"][0]["volumeMounts"], name);
         ensure!(*ours == json!({"name": name, "mountPath": format!("/vault/objects/copy/{name}")}), "{spec}");
     }
+
     let excludes = &stored["metadata"]["annotations"]["backup.velero.io/backup-volumes-excludes"];
     ensure!(*excludes == "vault-credentials,vault-env,password,config", "{excludes}");
+
     let description = "secret/db required volume password 420\nconfigmap/web optional volume config 365 a a$$(A)\n\
                        container app\nmount password \nmount config a$$(A)\nconfigmap/all required envFrom P_\n\
                        env A\nenv OTHER\nenv B\n\
                        secret/db required key 0 k\nsecret/other required key 1 k\nconfigmap/web optional key 2 b";
     ensure!(init_variable(&stored, "POD_OBJECTS")["value"] == description, "{spec}");
     ensure!(init_variable(&stored, "SECRET_RESOLVE")["value"] == "secret/db,configmap/web", "{spec}");
+
     let expected = [("secret/db", false), ("configmap/web", true), ("configmap/all", true), ("secret/other", true)];
     ensure!(mounted_objects(&stored)? == expected, "{spec}");
 
@@ -88,6 +94,7 @@ fn mounted_objects(stored: &Value) -> Result<Vec<(&str, bool)>> {
         let Some(object) = mount["mountPath"].as_str().and_then(|path| path.strip_prefix("/vault/objects/")) else {
             continue;
         };
+
         let volume = named(&stored["spec"]["volumes"], name);
         let (source, name) = match object.split_once('/') {
             Some(("secret", name)) => (&volume["secret"], json!({"secretName": name})),
@@ -96,8 +103,10 @@ fn mounted_objects(stored: &Value) -> Result<Vec<(&str, bool)>> {
         };
         let is_same = ["secretName", "name"].iter().all(|field| source[field] == name[field]);
         ensure!(is_same && source["defaultMode"] == 0o444, "{volume}");
+
         objects.push((object, source["optional"] == true));
     }
+
     Ok(objects)
 }
 
@@ -131,6 +140,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
         let ours = &stored["spec"]["initContainers"][0]["securityContext"];
         ensure!(ours["runAsUser"] == json!(user) && ours["runAsGroup"] == json!(group), "{mode:o}: {ours}");
     }
+
     // The testbed turns the feature on where Kubernetes has it.
     if release.bed.control_plane().is_at_least(37) {
         for (item_user, owner) in [(json!(null), json!(999)), (json!(999), json!(999)), (json!(7), json!(null))] {
@@ -141,6 +151,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
             ensure!(stored["spec"]["initContainers"][0]["securityContext"]["runAsUser"] == owner, "{stored}");
         }
     }
+
     Ok(())
 }
 
@@ -148,11 +159,13 @@ async fn open_shift(release: &Release<'_>) -> Result<()> {
     let namespace = "objects-openshift";
     create_namespace(release.bed, namespace).await?;
     release.bed.kubectl(&["annotate", "namespace", namespace, "openshift.io/sa.scc.uid-range=1000/10"]).await?;
+
     let has_profile = async |spec: Value| {
         let stored = dry_run(release.bed, namespace, &pod(&[], spec)).await?.map_err(anyhow::Error::msg)?;
         anyhow::Ok(!stored["spec"]["initContainers"][0]["securityContext"]["seccompProfile"].is_null())
     };
     poll_until("the annotation", LIMIT, || async { Ok((!has_profile(json!({})).await?).then_some(())) }).await?;
+
     let context = json!({"seccompProfile": {"type": "RuntimeDefault"}});
     ensure!(has_profile(json!({"securityContext": context})).await?);
     ensure!(has_profile(json!({"containers": [{"name": "app", "image": "a", "securityContext": context}]})).await?);
@@ -177,6 +190,7 @@ async fn large(release: &Release<'_>) -> Result<()> {
     };
     let stored = release.accepted(&with(50, 10, &[("resolve", "secret/db")])).await?;
     ensure!(names(&stored["spec"]["containers"][49]["env"]).len() == 15 && mounted_objects(&stored)?.len() == 2);
+
     let stored = release.accepted(&with(1, 501, &[])).await?;
     ensure!(mounted_objects(&stored)?.is_empty(), "a check that only warns must not refuse the pod");
     release.refuses(&with(1, 501, &[("unresolved-references", "refuse")]), &["too many variables and volumes"]).await
@@ -185,6 +199,7 @@ async fn large(release: &Release<'_>) -> Result<()> {
 async fn refused(release: &Release<'_>) -> Result<()> {
     let choose = "names secret/typo, which the pod does not read: remove it, or choose from secret/db, configmap/web";
     release.refuses(&pod(&[("resolve", "secret/typo")], chart()), &[choose]).await?;
+
     for (source, remedy) in [
         (json!({"secret": {"name": "tls"}}), "no updates: add secret/tls to vault-resolve, or move them"),
         (json!({"serviceAccountToken": {"path": "token"}}), "no updates: move them to a volume of their own"),
@@ -193,5 +208,6 @@ async fn refused(release: &Release<'_>) -> Result<()> {
         spec["volumes"][1]["projected"]["sources"].as_array_mut().context("no sources")?.push(source);
         release.refuses(&pod(&[RESOLVE], spec), &["The projected volume config", remedy]).await?;
     }
+
     Ok(())
 }

@@ -17,6 +17,7 @@ pub(super) async fn with_conditions(bed: &Testbed) -> Result<()> {
     let items = OTHERS.map(|name| policy(version, name)).concat();
     let path = file(bed, "others.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
     bed.kubectl(&["create", "-f", &path]).await?;
+
     let result = with_release(bed, "beside", &["--set=injection.imagePullSecrets[0].name=ours"], all_lists).await;
     bed.kubectl(&["delete", "-f", &path]).await?;
     result
@@ -33,6 +34,7 @@ fn policy(version: &str, name: &str) -> [Value; 2] {
         "reinvocationPolicy": "Never",
         "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": patch}}],
     });
+
     let api = format!("admissionregistration.k8s.io/{version}");
     [("MutatingAdmissionPolicy", spec), ("MutatingAdmissionPolicyBinding", json!({"policyName": name}))]
         .map(|(kind, spec)| json!({"apiVersion": api, "kind": kind, "metadata": {"name": name}, "spec": spec}))
@@ -49,22 +51,26 @@ async fn all_lists(release: &Release<'_>) -> Result<()> {
         "initContainers": [own("setup")], "containers": [own("app")],
         "volumes": [{"name": "beside", "emptyDir": {}}], "imagePullSecrets": [{"name": "own"}],
     });
+
     let given = pod(&[("secret-files", "a=secret/a#b"), ("credentials", "token")], spec.clone());
     let stored = poll_until("the other policies", LIMIT, || async {
         let stored = release.accepted(&given).await?["spec"].clone();
         Ok(OTHERS.iter().all(|other| names(&stored["volumes"]).contains(other)).then_some(stored))
     })
     .await?;
+
     let mut volumes = names(&stored["volumes"]);
     volumes.retain(|name| !OTHERS.contains(name));
     ensure!(volumes == ["beside", "vault-credentials", "vault-identity", "vault-secrets", "vault-env"], "{stored}");
     ensure!(names(&stored["imagePullSecrets"]) == ["own", "ours"], "{stored}");
+
     for container in [&stored["initContainers"][1], &stored["containers"][0]] {
         ensure!(names(&container["volumeMounts"]) == ["beside", "vault-credentials", "vault-secrets"], "{container}");
         let env = &container["env"];
         ensure!(env[0]["value"] == "text" && env[2]["value"] == "vault:a/b#c", "{env}");
         ensure!(env[1]["valueFrom"]["fileKeyRef"]["key"] == "SECRET" && env[1]["value"].is_null(), "{env}");
     }
+
     release.refuses(&pod(&[("keep", "yes")], spec), &["denied request", "vault-keep must be"]).await?;
 
     // Charts render empty lists, which the API server leaves out of the JSON that it patches.

@@ -45,9 +45,11 @@ pub(super) async fn stays_text(bed: &Testbed) -> Result<()> {
             ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
             admitted.push(titled(&[], text));
         }
+
         for text in MISSPELT {
             release.refuses(&titled(&[], text), &["is not a valid reference"]).await?;
         }
+
         for text in MISSPELT.into_iter().chain(HOSTILE) {
             let stored = release.accepted(&titled(&LITERAL, text)).await?;
             ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
@@ -56,10 +58,12 @@ pub(super) async fn stays_text(bed: &Testbed) -> Result<()> {
             ensure!(!stored["spec"]["initContainers"].to_string().contains("TITLE"), "{stored}");
             admitted.push(titled(&LITERAL, text));
         }
+
         for (options, is_warned) in [(&LITERAL[..], false), (&[], true)] {
             let step = pod(options, with_env(&[("ARGO_TEMPLATE", r#"{"value":"${vault:secret/a#k}"}"#)]));
             ensure!(init_variable(&release.accepted(&step).await?, "SECRET_IN_ARGO_TEMPLATE").is_object() == is_warned);
         }
+
         release.refuses(&titled(&[("literal-env", "yes")], "text"), &["literal-env must be"]).await?;
 
         for (number, pod) in admitted.iter_mut().enumerate() {

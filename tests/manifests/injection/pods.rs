@@ -20,6 +20,7 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
         variables(release).await.context("variables")?;
         text(release).await.context("values that are not references")?;
         files(release).await.context("files")?;
+
         options(release).await.context("options")?;
         users(release).await.context("users")?;
         host_network(release).await.context("hostNetwork")?;
@@ -36,6 +37,7 @@ async fn token(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&plain).await?;
     let annotations = json!({format!("{PREFIX}approle"): "shop.db", format!("{PREFIX}init-container"): "vault-init", "backup.velero.io/backup-volumes-excludes": "vault-credentials"});
     ensure!(stored["metadata"]["annotations"] == annotations, "{stored}");
+
     plain["metadata"]["labels"] = json!({});
     let mut expected = release.accepted(&plain).await?["spec"].take();
     let added: serde_json::Map<String, Value> = serde_yaml::from_str(include_str!("token-pod.yaml"))?;
@@ -54,6 +56,7 @@ async fn roles(release: &Release<'_>) -> Result<()> {
         ensure!(stored["metadata"]["annotations"][format!("{PREFIX}approle")] == role, "{stored}");
         ensure!(init_variable(&stored, "VAULT_ROLE_ID")["valueFrom"]["configMapKeyRef"]["key"] == role, "{stored}");
     }
+
     Ok(())
 }
 
@@ -70,9 +73,11 @@ async fn variables(release: &Release<'_>) -> Result<()> {
 
     let spec = &stored["spec"];
     ensure!(names(&spec["initContainers"]) == ["vault-init", "proxy", "migrate"], "{spec}");
+
     let lines = "migrate/PASSWORD=2024/admin#password\napp/PASSWORD=secret/shop/db#password\n\
                  app/a.b-c=kv/it's\"%24%24?version=3#k decode=base64";
     ensure!(init_variable(&stored, "SECRET_ENV")["value"] == lines, "{spec}");
+
     let url = json!({"name": url.0, "value": url.1});
     let expected = json!([{"name": "EMPTY"}, from_file("app", "PASSWORD"), url, from_file("app", "a.b-c"), node]);
     ensure!(spec["containers"][0]["env"] == expected, "{spec}");
@@ -80,6 +85,7 @@ async fn variables(release: &Release<'_>) -> Result<()> {
     // No container of the application sees the token, or the variables of another.
     ensure!(names(&spec["volumes"]) == ["vault-credentials", "vault-identity", "vault-env"], "{spec}");
     ensure!(names(&spec["initContainers"][0]["volumeMounts"]) == names(&spec["volumes"]), "{spec}");
+
     let own = [&spec["containers"][0], &spec["initContainers"][1], &spec["initContainers"][2]];
     ensure!(own.iter().all(|container| container["volumeMounts"].is_null()), "{spec}");
     Ok(())
@@ -95,6 +101,7 @@ async fn text(release: &Release<'_>) -> Result<()> {
         "vault:",
         "a vault:a/b#c",
     ];
+
     let escaped =
         [("vault::a/b#c", "vault:a/b#c"), ("vault:::a::b", "vault::a::b"), ("vault::a/\n$(B)", "vault:a/\n$(B)")];
     for (given, expected) in same.map(|value| (value, value)).into_iter().chain(escaped) {
@@ -102,6 +109,7 @@ async fn text(release: &Release<'_>) -> Result<()> {
         ensure!(stored["spec"]["containers"][0]["env"][0]["value"] == expected, "{given}: {stored}");
         ensure!(init_variable(&stored, "SECRET_ENV").is_null(), "{given}: {stored}");
     }
+
     Ok(())
 }
 
@@ -109,24 +117,29 @@ async fn files(release: &Release<'_>) -> Result<()> {
     let lines = "# \"quotes\"\r\na=secret/$(VAULT_ROLE_ID)#a\nb/=secret/b\n";
     let mut moved = container("moved", &[]);
     moved["volumeMounts"] = json!([{"name": "vault-secrets", "mountPath": "/etc/tls"}]);
+
     let mut app = container("app", &[]);
     app["volumeMounts"] =
         json!([{"name": "data", "mountPath": "/vault"}, {"name": "data", "mountPath": "/vault/secrets2"}]);
+
     let spec = json!({
         "initContainers": [container("setup", &[])],
         "containers": [app, moved, container("other", &[])],
         "volumes": [{"name": "data", "configMap": {"name": "data", "defaultMode": 0o400}}, {"name": "vault-secrets", "emptyDir": {}}],
     });
+
     let options = [("secret-files", lines), ("containers", "app, moved,setup"), ("credentials", "token")];
     let stored = release.accepted(&pod(&options, spec.clone())).await?;
     let field = &init_variable(&stored, "SECRET_FILES")["valueFrom"]["fieldRef"]["fieldPath"];
     ensure!(*field == format!("metadata.annotations['{PREFIX}secret-files']"), "{stored}");
     ensure!(stored["metadata"]["annotations"][format!("{PREFIX}secret-files")] == lines, "{stored}");
     ensure!(stored["spec"]["volumes"][0] == spec["volumes"][0], "{stored}");
+
     let mounts = |list: &str, name: &str| &named(&stored["spec"][list], name)["volumeMounts"];
     ensure!(names(mounts("containers", "app")) == ["data", "data", "vault-credentials", "vault-secrets"], "{stored}");
     ensure!(names(mounts("containers", "moved")) == ["vault-secrets", "vault-credentials"], "{stored}");
     ensure!(mounts("containers", "other").is_null(), "{stored}");
+
     let secrets = json!({"name": "vault-secrets", "mountPath": "/vault/secrets", "readOnly": true});
     ensure!(mounts("initContainers", "setup")[1] == secrets, "{stored}");
 
@@ -157,11 +170,14 @@ async fn options(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&pod(&options, spec)).await?;
     let added = &stored["spec"]["initContainers"];
     ensure!(names(added) == ["vault-init", "vault-keep", "own"], "{added}");
+
     let resources = json!({"cpu": "100m", "memory": "32Mi"});
     ensure!(added[0]["resources"] == json!({"requests": resources, "limits": resources}), "{added}");
+
     let mut keep = added[0].clone();
     (keep["name"], keep["args"], keep["restartPolicy"]) = (json!("vault-keep"), json!(["keep"]), json!("Always"));
     ensure!(added[1] == keep, "{added}");
+
     let identity = &named(&stored["spec"]["volumes"], "vault-identity")["projected"]["sources"][0];
     ensure!(identity["serviceAccountToken"]["expirationSeconds"] == 18000, "{identity}");
     Ok(())
@@ -180,6 +196,7 @@ async fn users(release: &Release<'_>) -> Result<()> {
         ensure!(context["runAsNonRoot"] == is_non_root, "{of_pod:?} {annotation:?}: {context}");
         ensure!(context["runAsUser"].as_u64() == annotation.map(str::parse).transpose()?, "{annotation:?}: {context}");
     }
+
     Ok(())
 }
 
@@ -199,6 +216,7 @@ async fn large(release: &Release<'_>) -> Result<()> {
             let value = if index < references { PASSWORD.1.to_owned() } else { "text ".repeat(20) };
             json!({"name": format!("A_VARIABLE_WITH_A_LONG_NAME_{index}"), "value": value})
         };
+
         let env: Vec<Value> = (0..references + others).map(variable).collect();
         let all: Vec<Value> =
             (0..containers).map(|i| json!({"name": format!("c{i}"), "image": "a", "env": env})).collect();
@@ -207,6 +225,7 @@ async fn large(release: &Release<'_>) -> Result<()> {
         ensure!(lines.lines().count() == containers * references, "{lines}");
         ensure!(names(&stored["spec"]["containers"][containers - 1]["volumeMounts"]) == ["vault-secrets"]);
     }
+
     Ok(())
 }
 
@@ -257,17 +276,20 @@ async fn jobs(release: &Release<'_>) -> Result<()> {
     let (bed, namespace) = (release.bed, release.namespace.as_str());
     let mut spec = with_env(&[PASSWORD]);
     spec["restartPolicy"] = json!("Never");
+
     let given = pod(&[("keep", "true")], spec);
     let job = json!({"template": {"metadata": given["metadata"], "spec": given["spec"]}});
     let cron = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "cron", "namespace": namespace},
         "spec": {"schedule": "0 0 1 1 *", "suspend": true, "jobTemplate": {"spec": job}}});
     bed.kubectl(&["create", "-f", &file(bed, "cron.json", &cron.to_string())?]).await?;
     bed.kubectl(&["create", "job", "job", "--from=cronjob/cron", "--namespace", namespace]).await?;
+
     let stored = poll_until("the Job's pod", LIMIT, || async {
         let list: Value = serde_json::from_str(&bed.kubectl(&["get", "pods", "-o=json", "-n", namespace]).await?)?;
         Ok(list["items"].get(0).cloned())
     })
     .await?;
+
     // As a native sidecar, `keep` does not prevent the Job's completion.
     ensure!(named(&stored["spec"]["initContainers"], "vault-keep")["restartPolicy"] == "Always", "{stored}");
     bed.kubectl(&["delete", "cronjob,job", "--all", "--namespace", namespace]).await.map(drop)

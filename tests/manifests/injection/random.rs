@@ -50,6 +50,7 @@ pub(super) async fn agree_with_lint(release: &Release<'_>) -> Result<()> {
     let report: Value = serde_json::from_slice(&output.stdout)?;
     let findings = report["findings"].as_array().context("no findings")?;
     ensure!(findings.iter().all(|finding| finding["code"] != "unchecked-pod"), "{report}");
+
     let mut refused = 0;
     for pod in &pods {
         let is_error = |one: &&Value| one["object"]["name"] == pod["metadata"]["name"] && one["severity"] == "error";
@@ -58,6 +59,7 @@ pub(super) async fn agree_with_lint(release: &Release<'_>) -> Result<()> {
         ensure!(error.is_some() == refusal.is_some(), "{pod}\nlint: {error:?}\nthe API server: {refusal:?}");
         refused += usize::from(refusal.is_some());
     }
+
     ensure!((PODS / 5..PODS * 4 / 5).contains(&refused), "{refused} of {PODS} are refused, which tests only one side");
     Ok(())
 }
@@ -72,6 +74,7 @@ fn random_pod(rng: &mut StdRng, number: usize) -> Value {
         let (name, values) = pick(rng, &OPTIONS);
         options.push((name, pick(rng, values)));
     }
+
     let mut spec = json!({
         "automountServiceAccountToken": rng.random_bool(0.5),
         "hostNetwork": rng.random_bool(0.2),
@@ -83,9 +86,11 @@ fn random_pod(rng: &mut StdRng, number: usize) -> Value {
             {"name": pick(rng, &["cache", "vault-secrets", "vault-credentials"])},
         ],
     });
+
     if rng.random_bool(0.5) {
         spec["initContainers"] = json!([random_container(rng, "side")]);
     }
+
     let mut pod = pod(&options, spec);
     pod["metadata"]["name"] = json!(format!("pod-{number}"));
     pod["metadata"]["labels"] = json!({format!("{PREFIX}{}", pick(rng, &["approle", "role"])): "shop.db"});
@@ -97,6 +102,7 @@ fn random_container(rng: &mut StdRng, name: &str) -> Value {
     if rng.random_bool(0.7) {
         container["env"][1] = from_secret("KEY", "db");
     }
+
     container["securityContext"] = json!({"runAsUser": pick(rng, &[None, Some(0), Some(1), Some(2)])});
     container["volumeMounts"] =
         json!([{"name": "config", "mountPath": pick(rng, &["/a", "/etc/app/a", "/vault/secrets"])}]);

@@ -18,12 +18,15 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
         for (pod, words) in [labels(), annotations(), references(), collisions()].concat() {
             release.refuses(&pod, &[DENIED, words, "See docs/annotations.md"]).await?;
         }
+
         let password = pod(&[], with_env(&[("A", "vault:hunter2/x")]));
         let message = dry_run(release.bed, &release.namespace, &password).await?.err().unwrap_or_default();
         ensure!(message.contains(DENIED) && !message.contains("hunter2"), "{message}");
+
         // Kubernetes itself refuses this name, and the policy must not fail before it.
         let line_break = pod(&[], with_env(&[("A\napp/B", REFERENCE)]));
         release.refuses(&line_break, &["env[0].name", "printable ASCII"]).await?;
+
         let on_node = pod(&[FILES, ("on-change", "http://[::1]:1/a")], json!({"hostNetwork": true}));
         release.refuses(&on_node, &["would reach the node"]).await?;
         unwatched(release).await
@@ -37,6 +40,7 @@ fn labels() -> Vec<(Value, &'static str)> {
         pod["metadata"][part][key] = json!(value);
         pod
     };
+
     let role = format!("{PREFIX}approle");
     let bad_role = "The annotation pod.boostport.com/vault-approle must name an AppRole, such as";
     vec![
@@ -127,8 +131,10 @@ fn references() -> Vec<(Value, &'static str)> {
         "vault:secret/x#key\u{2028}app/B=secret/y",
         "vault:secret/x#key\u{85}",
     ];
+
     let expanded = ["vault:secret/x#key\napp/B=secret/y#key", "vault:secret/x#key\r", "vault:secret/$(A)#key"];
     let with = |env: Options<'_>| pod(&[], with_env(env));
+
     let mut all = Vec::new();
     all.extend(
         malformed.map(|value| (with(&[("A", value)]), "A of the container app is not a valid reference: write")),
@@ -146,6 +152,7 @@ fn references() -> Vec<(Value, &'static str)> {
         ]
         .map(|(value, words)| (with(&[("A", value)]), words)),
     );
+
     all.extend(["$(A)", "A B", "1A", "a/B"].map(|name| (with(&[(name, REFERENCE)]), "needs another name: use")));
     all.extend([REFERENCE, "text"].map(|second| (with(&[("A", REFERENCE), ("A", second)]), "keep one definition")));
 
@@ -179,6 +186,7 @@ fn collisions() -> Vec<(Value, &'static str)> {
         app["volumeMounts"] = json!([{"name": volume, "mountPath": path}]);
         pod(&[FILES, ("credentials", "token")], json!({"containers": [app], "volumes": [{"name": "own"}]}))
     };
+
     let mut all = vec![
         (pod(&[], json!({"initContainers": [container("vault-init", &[])]})), "vault-init: rename your container"),
         (pod(&[], json!({"containers": [container("vault-keep", &[])]})), "vault-keep: rename your container"),
@@ -188,24 +196,30 @@ fn collisions() -> Vec<(Value, &'static str)> {
         (mounting("vault-env", "/env"), "only kubernetes-vault may read: remove that mount"),
         (mounting("vault-identity", "/identity"), "only kubernetes-vault may read: remove that mount"),
     ];
+
     let mut without_files = mounting("vault-secrets", "/etc/tls");
     without_files["metadata"]["annotations"] = json!({});
     all.push((without_files, "has no secret files: add vault-secret-files"));
+
     for name in ["vault-credentials", "vault-identity", "vault-secrets", "vault-env", "vault-object-0"] {
         all.push((pod(&[], json!({"volumes": [{"name": name, "configMap": {"name": "a"}}]})), ": rename your volume"));
     }
+
     all
 }
 
 async fn unwatched(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&pod(&[], json!({}))).await?;
     let copy = pod(&[("approle", "a"), ("init-container", "vault-init")], stored["spec"].clone());
+
     let elsewhere = Release { namespace: "not-refusals".to_owned(), ..*release };
     create_namespace(release.bed, &elsewhere.namespace).await?;
+
     for pod in [pod(&[], json!({})), copy] {
         elsewhere
             .refuses(&pod, &[DENIED, "does not watch the namespace not-refusals. Add it to watchNamespace"])
             .await?;
     }
+
     Ok(())
 }

@@ -45,6 +45,7 @@ pub(super) fn same_objects() -> Result<()> {
         ),
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
+
         // Only the chart has the policies for the label and for restored pods.
         let mut chart = policies(rendered(
             "vault",
@@ -52,10 +53,12 @@ pub(super) fn same_objects() -> Result<()> {
         )?);
         chart.retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.contains("-restore")));
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
+
         for (command, chart) in command.iter().zip(&chart) {
             ensure!(command == chart, "{flags:?}: the chart makes {chart}\n\nnot {command}");
         }
     }
+
     Ok(())
 }
 
@@ -70,6 +73,7 @@ pub(super) fn versions() -> Result<()> {
         let found = &policies(rendered("a", &[ENABLED, arguments])?)[0]["apiVersion"];
         ensure!(*found == format!("{GROUP}/{version}"), "{arguments}: {found}");
     }
+
     for (arguments, words) in [
         (&[&*plain][..], "this cluster has no MutatingAdmissionPolicy API. v1 needs Kubernetes 1.36"),
         (&[&beta, "--set=injection.apiVersion=v1"], "this cluster has no MutatingAdmissionPolicy v1."),
@@ -80,6 +84,7 @@ pub(super) fn versions() -> Result<()> {
         let error = String::from_utf8(template("a", &[&[ENABLED], arguments].concat())?.stderr)?;
         ensure!(error.contains(words), "{arguments:?}: {error}");
     }
+
     Ok(())
 }
 
@@ -96,9 +101,11 @@ pub(super) fn defaults() -> Result<()> {
         "labelRemoval",
         "missingLabel",
     ];
+
     let absent = format!("--set={}", keys.map(|key| format!("injection.{key}=null")).join(","));
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];
     ensure!(policies(rendered("a", &[&enabled[..], &[&absent]].concat())?) == policies(rendered("a", &enabled)?));
+
     let earlier = "--set=watchNamespace=a,injection=null,restarts=null,controller=null,serviceAccountLogin=null";
     ensure!(rendered("a", &[earlier])? == rendered("a", &["--set=watchNamespace=a"])?);
     Ok(())
@@ -106,6 +113,7 @@ pub(super) fn defaults() -> Result<()> {
 
 pub(super) fn refused_values() -> Result<()> {
     const LOGIN: &str = "serviceAccountLogin.enabled=true,injection.apiVersion=v1";
+
     for (values, words) in [
         ("restarts.enabled=true".to_owned(), "set calls.enabled=true"),
         ("controller.enabled=false".to_owned(), "leaves nothing to install"),
@@ -119,5 +127,6 @@ pub(super) fn refused_values() -> Result<()> {
         let error = String::from_utf8(template("a", &[&format!("--set=watchNamespace=a,{values}")])?.stderr)?;
         ensure!(error.contains(words), "{values}: {error}");
     }
+
     Ok(())
 }

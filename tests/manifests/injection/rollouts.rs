@@ -11,6 +11,7 @@ pub(super) async fn stay_ready(bed: &Testbed) -> Result<()> {
     let other = pod(&options, with_env(&[("USER", "vault:database/creds/app#username")]));
     let mut of_rollout = other.clone();
     of_rollout["metadata"]["labels"]["rollouts-pod-template-hash"] = json!("1");
+
     for is_restarted in [false, true] {
         let values = format!("--set=calls.enabled=true,restarts.enabled=true,restarts.rollouts={is_restarted}");
         with_release(bed, &format!("rollouts-{is_restarted}"), &[&values], async |release| {
@@ -23,5 +24,6 @@ pub(super) async fn stay_ready(bed: &Testbed) -> Result<()> {
         })
         .await?;
     }
+
     Ok(())
 }

@@ -28,6 +28,7 @@ pub(super) async fn completed(bed: &Testbed) -> Result<()> {
             &Release::install(bed, "role", &[VALUES, "--set=serviceAccountLogin.rolesHaveAudience=true"]).await?,
         )
         .await?;
+
         release.uninstall().await?;
         release.wait_for_refusal(&with_secret(&[]), "Install it with serviceAccountLogin.enabled=true").await
     })
@@ -38,12 +39,15 @@ async fn without_reports(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&with_secret(&[("keep", "true"), ("role", "long.name")])).await?;
     let spec = &stored["spec"];
     ensure!(names(&spec["volumes"]) == ["vault-credentials", "vault-login", "vault-env"], "{stored}");
+
     let token = json!({"serviceAccountToken": {"expirationSeconds": 600, "path": "token"}});
     ensure!(named(&spec["volumes"], "vault-login")["projected"]["sources"][0] == token, "{stored}");
     ensure!(spec["containers"][0]["volumeMounts"].is_null(), "the application sees a token: {stored}");
+
     let variables = ["VAULT_AUTH_ROLE", "SECRET_ENV", "SETTINGS_FROM_LABEL", "VAULT_ADDR", "VAULT_AUTH_MOUNT"];
     ensure!(names(&spec["initContainers"][1]["env"]) == variables, "{stored}");
     ensure!(init_variable(&stored, "VAULT_AUTH_ROLE")["value"] == "long.name", "{stored}");
+
     // As `kubectl debug --copy-to` sends it.
     let copy = json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "metadata":
         {"name": "copy", "labels": stored["metadata"]["labels"], "annotations": stored["metadata"]["annotations"]}});
@@ -54,10 +58,13 @@ async fn without_reports(release: &Release<'_>) -> Result<()> {
 async fn refusals(release: &Release<'_>) -> Result<()> {
     let mut both = pod(&[], json!({}));
     both["metadata"]["labels"][format!("{PREFIX}role")] = json!("web");
+
     let mut app = container("app", &[]);
     app["volumeMounts"] = json!([{"name": "vault-login", "mountPath": "/a"}]);
+
     let mut injected = with_role(&[("secret-files", "a=secret/a#b")], json!({}));
     injected["metadata"]["annotations"]["vault.hashicorp.com/agent-inject"] = json!("true");
+
     for (pod, words) in [
         (both, "has the labels vault-approle and vault-role"),
         (with_role(&[("role", "a/b")], json!({})), "must name a role in Vault"),
@@ -68,6 +75,7 @@ async fn refusals(release: &Release<'_>) -> Result<()> {
     ] {
         release.refuses(&pod, &[words]).await?;
     }
+
     Ok(())
 }
 

@@ -42,9 +42,11 @@ async fn policies(bed: &Testbed, releases: Vec<releases::Release>) -> Result<()>
 async fn policies_of(bed: &Testbed, commit: &str, tag: &str) -> Result<()> {
     let Some(released) = released(commit)? else { return Ok(()) };
     let chart = released.path().join("charts/kubernetes-vault").display().to_string();
+
     let release = Release { bed, name: NAME, namespace: format!("{NAME}-{commit}") };
     create_namespace(bed, &release.namespace).await?;
     done(bed, &["install", NAME, &chart, NAMESPACE, "--create-namespace", VALUES]).await?;
+
     let result = there_and_back(&release, tag).await;
     result.and(release.remove().await)
 }
@@ -79,11 +81,13 @@ async fn create_pods(release: &Release<'_>, step: &str, tag: &str) -> Result<()>
             Ok(dry_run(release.bed, &release.namespace, &pod).await?.ok().filter(has_image).map(drop))
         })
         .await?;
+
         let path = format!("/api/v1/namespaces/{}/pods", release.namespace);
         let stored = post(release.bed, &path, &pod).await?.map_err(|message| anyhow!("{pod} is refused: {message}"))?;
         let variable = &stored["spec"]["containers"][0]["env"][0];
         ensure!(variable["valueFrom"]["fileKeyRef"].is_object(), "the reference stays text: {stored}");
     }
+
     Ok(())
 }
 

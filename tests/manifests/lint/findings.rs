@@ -23,12 +23,16 @@ pub(super) fn examples() -> Result<()> {
         };
         std::fs::write(directory.path().join("values.yaml"), values)?;
         std::fs::write(directory.path().join("release.yaml"), release)?;
+
         let mut lint = Command::new(programs::controller()?);
         lint.args(["lint", "release.yaml", "--values", "values.yaml"]).current_dir(&directory);
+
         let printed = String::from_utf8(lint.output()?.stdout)?;
         ensure!(shown.contains(&format!("[{code}]")) && is_excerpt(shown, &printed), "{code} prints:\n{printed}");
+
         documented.insert(code);
     }
+
     let messages = page("crates/lint/src/message.rs")?;
     let first_argument = Regex::new(r#"\(\s*"([a-z-]+)","#)?;
     let known: BTreeSet<&str> =

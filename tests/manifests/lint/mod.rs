@@ -55,6 +55,7 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
         recipes::keys_exist(bed, &shell).await?;
         shell.all(&steps(PAGE, "post-renderer")?).await?;
         shows(PAGE, "post-renderer-output", &shell.one("kubectl -n shop get deployment blog -o yaml").await?)?;
+
         wait_for(&shell, "logs hook -c app", "blog two").await?;
         wait_for(&shell, "logs deployment/blog -c app", "one mysql://blog:th%23ree@db password=th#ree first-rule")
             .await?;
@@ -64,10 +65,12 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
         recipes::existing_secret(&shell).await?;
         follows_edits(&shell).await?;
         warns_of_pods_without_lint(bed, &shell).await?;
+
         let printed = shell.one("helm upgrade blog \"$CHART\" -n shop --reuse-values").await?;
         ensure!(printed.contains("removes the label of kubernetes-vault from Deployment blog"), "{printed}");
         Ok(())
     };
+
     let result = result.await;
     bed.kubectl(&["delete", "--ignore-not-found", "namespace", "shop"]).await?;
     bed.vault()?.delete("sys/policies/acl/shop.blog").await?;
@@ -81,6 +84,7 @@ async fn follows_edits(shell: &Shell) -> Result<()> {
     wait_for(shell, "logs deployment/blog -c app", "password=th#ree second-rule").await?;
     upgrade("vault:secret/shop/blog#root").await?;
     wait_for(shell, "get events --field-selector reason=EditNotApplied", "Restart the pod").await?;
+
     let generation = shell.one("kubectl -n shop get deployment blog -o jsonpath={.metadata.generation}").await?;
     ensure!(generation == "1", "the pod was replaced");
     Ok(())
@@ -95,6 +99,7 @@ async fn warns_of_pods_without_lint(bed: &Testbed, shell: &Shell) -> Result<()> 
         pod["spec"]["restartPolicy"] = json!("Never");
         pod
     };
+
     let items = [
         pod("unlabelled", json!({"annotations": {"pod.boostport.com/vault-resolve": "secret/db"}}), ""),
         pod("flag", json!({"labels": {"pod.boostport.com/vault-approle": "shop.blog"}}), "--key=${vault:secret/a#k}"),
@@ -103,6 +108,7 @@ async fn warns_of_pods_without_lint(bed: &Testbed, shell: &Shell) -> Result<()> 
     bed.kubectl(&["-n", "shop", "create", "-f", &list]).await?;
     wait_for(shell, "get events --field-selector reason=PodNotInjected", "pod/unlabelled").await?;
     wait_for(shell, "get events --field-selector reason=ReferenceNotResolved", "$(NAME)").await?;
+
     // The cluster's copies have the policy's changes, and the annotation of kubectl.
     let found = shell.one("kubectl -n shop get all,secrets,configmaps -o yaml | kubernetes-vault lint || true").await?;
     let errors: Vec<&str> = found.split("error[").skip(1).collect();
@@ -129,6 +135,7 @@ async fn wait_for(shell: &Shell, command: &str, text: &str) -> Result<()> {
 async fn without_pods(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
     shell.one("helm plugin install ./helm-plugin").await?;
+
     let template = format!("helm template blog \"$CHART\" {FLAGS}");
     let refused = format!("{template} --set rule=vault:secret/a");
     let with_socket = format!("! perl -e '{WITH_SOCKET}' {refused}");
@@ -137,13 +144,16 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
         if !command.contains("perl") {
             shows(PAGE, "refused-output", &printed)?;
         }
+
         ensure!(printed.contains("(blog/templates/objects.yaml): ConfigMap blog, key my.cnf"), "{printed}");
         ensure!(
             printed.contains("error[malformed]: The reference is invalid") && !printed.contains("apiVersion"),
             "{printed}"
         );
     }
+
     shell.one("mkdir empty && cp \"$CHART/Chart.yaml\" empty").await?;
+
     shell
         .one(&format!("helm install empty empty {FLAGS} -n default && helm uninstall empty -n default"))
         .await

@@ -44,6 +44,7 @@ async fn same_as_fix(shell: &Shell, manifests: &str) -> Result<()> {
     for object in fixed {
         ensure!(found.contains(&object), "only --fix gives {object}, and not\n{manifests}");
     }
+
     Ok(())
 }
 
@@ -52,18 +53,21 @@ async fn argo_plugin(bed: &Testbed, shell: &Shell) -> Result<()> {
     let generate = &plugin["spec"]["generate"];
     let program = serde_json::from_value::<Vec<String>>(generate["command"].clone())?.join(" ");
     let script = file(bed, "generate.sh", generate["args"][0].as_str().context("no script")?)?;
+
     // Argo CD puts the namespace before the name of an Application outside of its own.
     let variables = "ARGOCD_APP_NAME=team_blog ARGOCD_APP_NAMESPACE=shop ARGOCD_ENV_APPROLE=shop.blog KUBE_VERSION=1.36.0 \
                      KUBE_API_VERSIONS=v1,apps/v1";
     let command = format!("(cd source && {variables} {program} \"$(cat {script})\" 2>/dev/null)");
     shell.one("cp -R \"$CHART\" source && cat values.yaml >> source/values.yaml").await?;
     same_as_fix(shell, &shell.one(&command).await?).await?;
+
     let hashed = "{kind: Secret, apiVersion: v1, metadata: {name: a}, stringData: {a: {{ sha256sum .Values.a }} }}";
     shell.one(&format!("echo '{hashed}' > source/templates/a.yaml && touch source/prod.yaml")).await?;
     shell
         .one(&format!("export ARGOCD_ENV_VALUES=prod.yaml && echo 'a: text' >> source/values.yaml && {command}"))
         .await?;
     shell.one(&format!("sed -i 's|^a: text|a: vault:secret/a#k|' source/values.yaml && ! {command}")).await?;
+
     // With an empty result, Argo CD would prune the whole application.
     shell.one(&format!("rm source/Chart.yaml && ! {command}")).await.map(drop)
 }

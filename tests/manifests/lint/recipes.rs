@@ -25,8 +25,10 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one(&format!("vault policy write pipeline {policy}")).await?;
     shell.one("PIPELINE=$(vault token create -policy=pipeline -field=token)").await?;
     shell.one("! VAULT_TOKEN=$PIPELINE vault kv get secret/shop/blog").await?;
+
     let check = format!("KUBECONFIG=/none VAULT_TOKEN=$PIPELINE {}", block(RECIPES, "keys")?.trim());
     ensure!(shell.one(&check).await?.contains("lint --fix"), "the release has no label yet");
+
     for (reference, words) in [
         ("blog#typo", "has no key typo"),
         ("blog#admin%20", "has no key admin%20"),
@@ -41,6 +43,7 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
         let printed = shell.one(&format!("{render} > release.yaml && ! {check}")).await?;
         ensure!(printed.contains(" missing ") && printed.contains(words), "{reference}: {printed}");
     }
+
     let printed = shell.one(&format!("sed -i s/version=9/version=a/ release.yaml && ! {check}")).await?;
     ensure!(printed.contains(" unresolved ") && printed.contains("reference is invalid"), "{printed}");
     shell.one("vault policy delete pipeline").await.map(drop)
@@ -54,9 +57,11 @@ pub(super) async fn existing_secret(shell: &Shell) -> Result<()> {
     shell
         .one("kubectl -n shop create secret generic own --from-literal='password=vault:secret/shop/blog#root'")
         .await?;
+
     let values = "--set existingSecret=own";
     let printed = shell.one(&format!("helm template blog \"$CHART\" {FLAGS} {values}")).await?;
     ensure!(printed.contains("has not seen: secret/own."), "{printed}");
+
     shell.one(&format!("{} {values}", block(PAGE, "existing")?.trim_end())).await?;
     wait_for(shell, "logs existing -c app", "got two").await?;
     shell.one("kubectl -n shop delete secret own").await.map(drop)

@@ -38,6 +38,7 @@ impl Cache {
     pub(crate) fn endpoints(&self, service: &str) -> Vec<String> {
         let mut slices = self.slices.state();
         slices.retain(|slice| slice.labels().get("kubernetes.io/service-name").is_some_and(|name| name == service));
+
         slices
             .iter()
             .flat_map(|slice| &slice.endpoints)

@@ -59,6 +59,7 @@ pub(crate) async fn add_static_role(shell: &Shell, postgres: &Postgres) -> Resul
 fn stateful_set(login: &str, postgres: &Postgres) -> Value {
     let mut template = template(login, login, &COMMAND);
     template["metadata"]["annotations"]["pod.boostport.com/vault-on-change"] = json!("restart-containers");
+
     let server = format!("host={BRIDGE_IP} port={} dbname=postgres user=fixed", postgres.port);
     let command = json!([postgres.programs.join("psql"), "--no-password", "--command", "SELECT 1", server]);
     let app = &mut template["spec"]["containers"][0];
@@ -67,6 +68,7 @@ fn stateful_set(login: &str, postgres: &Postgres) -> Value {
         {"name": "PGPASSWORD", "value": "vault:database/static-creds/fixed#password"},
         {"name": "LEASED_USER", "value": "vault:database/creds/app#username"},
     ]);
+
     workload("StatefulSet", &template, json!({"replicas": 2}))
 }
 

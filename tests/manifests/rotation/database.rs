@@ -40,9 +40,11 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
     let max_ttl = SHORTEST_MAX_TTL.max(seconds / 4);
     let postgres = Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", TTL, max_ttl).await?;
+
     let result = with_installation(bed, async |shell| {
         let cache = &Cache::start(bed).await?;
         start(bed, shell, cache, &postgres).await?;
+
         let (answers, end) = (Answers::default(), Instant::now() + Duration::from_secs(seconds));
         let clients = futures::future::try_join_all(DEPLOYMENTS.map(|(name, ..)| call_forever(cache, name, &answers)));
         let scenario = pin!(change_secrets(bed, shell, cache, &answers, max_ttl, end));
@@ -50,9 +52,11 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
             changes = scenario => changes?,
             failed = clients => return failed.map(drop),
         };
+
         for (name, ..) in DEPLOYMENTS {
             each_rollout_has_a_cause(bed, name, &changes, max_ttl).await?;
         }
+
         Ok(())
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
@@ -61,13 +65,16 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
 async fn start(bed: &Testbed, shell: &Shell, cache: &Cache, postgres: &Postgres) -> Result<()> {
     let policies = "token_policies=kubernetes-vault-applications,rotation.default";
     shell.one(&format!("vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt {policies}")).await?;
+
     for (name, login, replicas) in DEPLOYMENTS {
         let (template, service) = application(name, login, postgres)?;
         apply(bed, &[workload("Deployment", &template, json!({"replicas": replicas})), service]).await?;
     }
+
     for (name, _, replicas) in DEPLOYMENTS {
         poll_until(name, LIMIT, || async { Ok((cache.endpoints(name).len() == replicas).then_some(())) }).await?;
     }
+
     Ok(())
 }
 
@@ -81,13 +88,16 @@ pub(crate) fn application(name: &str, login: &str, postgres: &Postgres) -> Resul
         ("PGDATABASE", "postgres".to_owned()),
         ("PSQL", postgres.programs.join("psql").display().to_string()),
     ];
+
     // The kubelet would expand "$(" and "$$".
     let program = include_str!("server.pl").replace('$', "$$");
     let mut template = template(name, login, &["perl", "-e", &program]);
     let app = &mut template["spec"]["containers"][0];
     app["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+
     let env = app["env"].as_array_mut().context("no variables")?;
     env.extend(variables.iter().map(|(name, value)| json!({"name": name, "value": value})));
+
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
             "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}});
     Ok((template, service))
@@ -100,6 +110,7 @@ pub(crate) async fn call_forever(cache: &Cache, name: &'static str, answers: &An
         sleep_until(start + CALL_INTERVAL * n).await;
         Ok(n)
     });
+
     due.try_for_each_concurrent(PARALLEL_CALLS, async |n| {
         let answer = call(cache, name, n as usize).await;
         let answer = answer.with_context(|| format!("call {n} of {name}, after {:?}", start.elapsed()))?;
@@ -120,6 +131,7 @@ async fn call_pod(address: &str) -> Result<String> {
     let deadline = Instant::now() + CALL_LIMIT;
     let mut connection = timeout_at(deadline, TcpStream::connect((address, 8080))).await.context("no connection")??;
     connection.write_all(b"\n").await?;
+
     let mut answer = String::new();
     timeout_at(deadline, connection.read_to_string(&mut answer)).await.context("no answer")??;
     ensure!(answer.contains(" v-") && !answer.starts_with("failed"), "the application answers {answer:?}");
@@ -140,15 +152,18 @@ async fn change_secrets(
         wait_for_new_credentials(cache, Duration::from_secs(max_ttl) + LIMIT).await?;
         changes.push(Timestamp::now());
         shell.one(&format!("vault kv put {SECRET} colour={colour}")).await?;
+
         if colour == "green" {
             kill_leader(bed, shell).await?;
         }
+
         poll_until(colour, LIMIT, || async {
             let has_arrived = answers.borrow().values().all(|answer| answer.starts_with(colour));
             Ok((has_arrived && generations(cache).is_some()).then_some(()))
         })
         .await?;
     }
+
     sleep_until(end).await;
     Ok(changes)
 }
@@ -183,6 +198,7 @@ async fn each_rollout_has_a_cause(bed: &Testbed, name: &str, changes: &[Timestam
         let time = restarted.or(set["metadata"]["creationTimestamp"].as_str()).context("no time")?;
         starts.push(time.parse::<Timestamp>()?);
     }
+
     starts.sort();
     let mut for_credentials = 0;
     for pair in starts.windows(2).filter(|pair| !changes.iter().any(|change| (pair[0]..pair[1]).contains(change))) {
@@ -190,6 +206,7 @@ async fn each_rollout_has_a_cause(bed: &Testbed, name: &str, changes: &[Timestam
         ensure!(age.as_secs() >= max_ttl - TTL, "{name} has restarted after {age:?}: {starts:?}, changes {changes:?}");
         for_credentials += 1;
     }
+
     ensure!(for_credentials >= 2, "{name} has restarted at {starts:?}, changes {changes:?}");
     Ok(())
 }

@@ -56,6 +56,7 @@ async fn try_rollouts(bed: &Testbed) -> Result<()> {
         let create = ["-n", namespace, "create", "-f", &file(bed, "guarded.json", &rollout.to_string())?];
         poll_until("the CRD", LIMIT, || async { Ok(bed.kubectl(&create).await.ok()) }).await?;
     }
+
     let restart = json!({"spec": {"restartAt": "2030-01-02T03:04:05Z"}});
     let is_refused = async |namespace, name, change: &Value| {
         patch(bed, namespace, name, change).await.is_err_and(|error| format!("{error:#}").contains(REFUSED))
@@ -63,8 +64,10 @@ async fn try_rollouts(bed: &Testbed) -> Result<()> {
     poll_until("the policy", LIMIT, || async { Ok(is_refused("guard", "rollout/b", &restart).await.then_some(())) })
         .await?;
     ensure!(is_refused("default", "rollout/a", &restart).await, "a namespace that is not watched");
+
     patch(bed, "guard", "rollout/a", &restart).await?;
     patch(bed, "guard", "rollout/c", &restart).await?;
+
     for change in [
         json!({"spec": {"restartAt": "2030-01-02T03:04:05+01:00"}}),
         json!({"spec": {"restartAt": null}}),
@@ -76,6 +79,7 @@ async fn try_rollouts(bed: &Testbed) -> Result<()> {
     ] {
         ensure!(is_refused("guard", "rollout/a", &change).await, "a Rollout accepts {change}");
     }
+
     Ok(())
 }
 
@@ -90,6 +94,7 @@ async fn try_patches(bed: &Testbed) -> Result<()> {
             let object = workload(kind, &json!({"metadata": metadata, "spec": spec}), json!({}));
             bed.kubectl(&["-n", namespace, "apply", "-f", &file(bed, "guarded.json", &object.to_string())?]).await?;
         }
+
         let restart = with_timestamp(json!({}));
         let refusal = async |namespace, name, change: &Value| {
             patch(bed, namespace, &format!("{kind}/{name}"), change).await.err().map(|error| format!("{error:#}"))
@@ -98,8 +103,10 @@ async fn try_patches(bed: &Testbed) -> Result<()> {
             Ok(refusal("guard", "b", &restart).await.filter(|message| message.contains(REFUSED)))
         })
         .await?;
+
         patch(bed, "guard", &format!("{kind}/a"), &restart).await?;
         ensure!(refusal("default", "guard", &restart).await.is_some(), "a namespace that is not watched");
+
         let generation = json!({"metadata": {"annotations": {"deprecated.daemonset.template.generation": "text"}}});
         // The API server itself refuses it for a DaemonSet.
         let generation = (kind != "DaemonSet").then(|| with_timestamp(generation));
@@ -108,6 +115,7 @@ async fn try_patches(bed: &Testbed) -> Result<()> {
             ensure!(message.contains(REFUSED), "{kind}, {change}: {message}");
         }
     }
+
     Ok(())
 }
 
@@ -131,6 +139,7 @@ fn forbidden() -> Vec<Value> {
         json!({"metadata": {"finalizers": ["a.example/b"]}}),
         json!({"metadata": {"ownerReferences": [owner]}}),
     ];
+
     let text = template(json!({"metadata": {"annotations": {TIMESTAMP: format!("{TIME}\nany text")}}}));
     others.into_iter().map(with_timestamp).chain([text]).collect()
 }

@@ -42,6 +42,7 @@ pub(crate) async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&She
         Box::pin(case(&shell)).await
     };
     let result = result.await;
+
     bed.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found"]).await?;
     bed.vault()?.delete("sys/policies/acl/rotation.default").await?;
     result.and(remove_release(bed).await)

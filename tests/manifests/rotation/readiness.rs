@@ -66,5 +66,6 @@ async fn ready_pods(bed: &Testbed, name: &str) -> Result<usize> {
             count += 1;
         }
     }
+
     Ok(count)
 }

@@ -39,6 +39,7 @@ async fn follow_rows(bed: &Testbed, kind: &str) -> Result<()> {
     for (number, row) in TABLE.lines().enumerate().filter(|(_, row)| row.starts_with(kind)) {
         let [_, step, expected] = row.splitn(3, '\t').collect::<Vec<_>>()[..] else { bail!("invalid row: {row}") };
         run.perform(step, number).await?;
+
         let last = RefCell::default();
         let reached = poll_until(expected, LIMIT, || async {
             last.replace(run.status().await?);
@@ -46,6 +47,7 @@ async fn follow_rows(bed: &Testbed, kind: &str) -> Result<()> {
         });
         reached.await.with_context(|| format!("line {} gives {:?}", number + 1, last.borrow()))?;
     }
+
     Ok(())
 }
 
@@ -54,6 +56,7 @@ impl<'a> Run<'a> {
         let name = kind.to_lowercase();
         let template =
             json!({"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+
         let (kind, mut spec) = match kind {
             "Deployment" => {
                 (OwnerKind::Deployment, json!({"strategy": {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}}))
@@ -62,6 +65,7 @@ impl<'a> Run<'a> {
         };
         spec["replicas"] = json!(2);
         apply(bed, &[workload(kind.as_str(), &template, spec)]).await?;
+
         let uid = bed.kubectl(&["-n", NAMESPACE, "get", kind.as_str(), &name, "-o=jsonpath={.metadata.uid}"]).await?;
         let owner = Owner { namespace: NAMESPACE.into(), kind, name: name.into(), uid: uid.into() };
         Ok(Self { bed, owner, seen: Vec::new() })
@@ -98,6 +102,7 @@ impl<'a> Run<'a> {
                 self.kubectl(&["patch", "pod", name(pod), "--subresource=status", "--patch", &status]).await?;
             }
         }
+
         Ok(())
     }
 
@@ -112,6 +117,7 @@ impl<'a> Run<'a> {
         if !status.is_current {
             return Ok(String::new());
         }
+
         let rollout = if status.is_rolling_out(workload.is_ordered) { "under way" } else { "none" };
         Ok(format!("{}\t{}\t{}\t{rollout}", status.old_pods, status.new_pods, status.available))
     }

@@ -42,6 +42,7 @@ fn deployments() -> [Value; 4] {
     let [running, mut forgotten, mut writer, mut no_braces] =
         ["running", "forgotten", "writer", "no-braces"].map(|name| template(name, "approle", &STAY));
     forgotten["metadata"] = json!({"labels": {"app": "forgotten"}});
+
     writer["metadata"]["annotations"] = json!({});
     writer["spec"]["volumes"] = json!([{"name": "vault-credentials"}]);
     writer["spec"]["containers"][0]["env"] = json!([]);

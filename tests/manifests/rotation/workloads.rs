@@ -41,10 +41,12 @@ pub(super) async fn kinds(bed: &Testbed) -> Result<()> {
         shell.one(&format!("kubectl delete {GUARD} && vault kv put {SECRET} colour=green")).await?;
         wait_for_event(bed, "set", "RestartBlocked", "admission policy").await?;
         shell.one("kubectl create -f guard.yaml").await?;
+
         for name in ["set", "daemon"] {
             wait_for_colour(bed, name, "green").await?;
             wait_for_event(bed, name, "WorkloadRestarted", name).await?;
         }
+
         for (name, words) in [
             ("frozen", "Policy 'other'"),
             ("recreate", "Recreate"),
@@ -55,14 +57,17 @@ pub(super) async fn kinds(bed: &Testbed) -> Result<()> {
             wait_for_event(bed, name, "RestartBlocked", words).await?;
             wait_for_colour(bed, name, "red").await?;
         }
+
         for workload in ["statefulset/set", "daemonset/daemon"] {
             let events = format!("kubectl -n {NAMESPACE} events --for={workload} | grep WorkloadRestarted");
             poll_until(&events, LIMIT, || async { Ok(shell.one(&events).await.ok()) }).await?;
         }
+
         let generations =
             format!("kubectl -n {NAMESPACE} get statefulset/set daemonset/daemon -o jsonpath='{{..generation}}'");
         let generations = shell.one(&generations).await?;
         ensure!(generations == "2 2", "one change has led to the generations {generations}");
+
         shell.one("kubectl delete validatingadmissionpolicy/other validatingadmissionpolicybinding/other").await?;
         shell.one(&format!("{COMMAND_IN_REPLICA} check | grep 'RBAC allows restarting'")).await.map(drop)
     })
@@ -74,6 +79,7 @@ fn objects() -> Vec<Value> {
     let (mut bare, mut job) = (template("bare", "role", &COMMAND), of("job"));
     bare["metadata"]["name"] = json!("bare");
     job["spec"]["restartPolicy"] = json!("Never");
+
     vec![
         workload("StatefulSet", &of("set"), json!({"replicas": 2})),
         workload("Deployment", &of("frozen"), json!({})),
@@ -104,10 +110,12 @@ async fn failure_is_visible(bed: &Testbed, shell: &Shell) -> Result<()> {
     for name in ["set", "bare"] {
         wait_for_event(bed, name, "SecretRefreshFailed", "has none at its path").await?;
     }
+
     for pod in ["set-0", "bare"] {
         let explained = shell.one(&format!("{COMMAND_IN_REPLICA} explain pod {NAMESPACE}/{pod} || true")).await?;
         ensure!(explained.contains("fails: Vault refuses a secret"), "{explained}");
     }
+
     shell.one(&format!("vault kv undelete -versions=1 {SECRET}")).await?;
     wait_for_event(bed, "set", "SecretRefreshRecovered", "").await
 }

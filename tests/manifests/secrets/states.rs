@@ -30,10 +30,12 @@ pub(super) async fn add_viewer(shell: &Shell) -> Result<()> {
 pub(super) async fn each(bed: &Testbed) -> Result<()> {
     let postgres = Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", 2, 2).await?;
+
     let result = with_installation(bed, async |shell| {
         add_viewer(shell).await?;
         shell.one(&format!("for name in api db; do vault kv put {SECRET}/$name password=one || exit; done")).await?;
         apply(bed, &workloads()).await?;
+
         let secrets = async |arguments: &str, code: u8| {
             shell.one(&format!("{AS_VIEWER} kubectl vault-secrets {arguments}; test $? = {code}")).await
         };
@@ -43,9 +45,11 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
                 "kubectl -n {NAMESPACE} rollout status deployment/web && vault kv put {SECRET}/db password=two"
             ))
             .await?;
+
         let table = format!("{AS_VIEWER} kubectl vault-secrets | sed 's|{SECRET}|secret/shop|'");
         wait_until_shown(shell, &table, PAGE, "output").await?;
         secrets("", 1).await?;
+
         for (arguments, code, words) in [
             ("secret/data/rotation/default/api --strict", 0, "Deployment/api"),
             ("secret/rotation/typo --wait 1s", 1, "No selected pod"),
@@ -60,11 +64,13 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
             let printed = secrets(arguments, code).await?;
             ensure!(printed.contains(words) && !printed.contains("blog"), "{arguments}: {printed}");
         }
+
         for (token, words) in [("", "you have no token"), ("invalid", "(403)")] {
             let command = format!("VAULT_TOKEN={token} kubernetes-vault secrets -n {NAMESPACE} -l app=api");
             let printed = shell.one(&format!("{command} && ! {command} --strict && ! {command} --wait 1h")).await?;
             ensure!(printed.contains("PASSWORD has version 1, but") && printed.contains(words), "{printed}");
         }
+
         works_with_the_usual_policy(shell).await?;
         proves_a_release(shell).await?;
         names_this_command(shell).await?;

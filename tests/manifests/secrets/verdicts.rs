@@ -60,11 +60,14 @@ pub(super) async fn seeded(bed: &Testbed) -> Result<()> {
     let seed = std::env::var("KV_VERDICTS_SEED").map_or(Ok(1), |seed| seed.parse())?;
     let postgres = &Postgres::start().await?;
     postgres.mount(bed.vault()?, "database", 3_600, 36_000).await?;
+
     let result = with_installation(bed, async |shell| {
         add_viewer(shell).await?;
         shell.one(ALLOW_DATABASE).await?;
+
         let pods = create_pods(bed).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} wait --for=condition=Ready pods --all --timeout=2m")).await?;
+
         let rng = StdRng::seed_from_u64(seed);
         let mut run = Run { bed, shell, postgres, pods, rng, colours: vec!["red".to_owned()], seen: BTreeSet::new() };
         run.all_faults().await.with_context(|| format!("KV_VERDICTS_SEED={seed}"))
@@ -75,6 +78,7 @@ pub(super) async fn seeded(bed: &Testbed) -> Result<()> {
 impl Run<'_> {
     async fn all_faults(&mut self) -> Result<()> {
         use Fault::*;
+
         let kinds = [
             Change,
             ChangeOtherKey,
@@ -86,16 +90,20 @@ impl Run<'_> {
             KillContainers,
             KillSidecars,
         ];
+
         let mut faults = kinds.repeat(ROUNDS);
         faults.shuffle(&mut self.rng);
+
         // The start makes sure that right pods meet a new version, and that a sidecar must remember an old value.
         for (number, fault) in [ChangeOtherKey, Change, KillSidecars, RollBack].into_iter().chain(faults).enumerate() {
             self.cause(fault, number).await.with_context(|| format!("fault {number}: {fault:?}"))?;
             self.settle().await.with_context(|| format!("after fault {number}: {fault:?}"))?;
         }
+
         for (state, is_right) in [("current", true), ("outdated", false), ("expired", false)] {
             ensure!(self.seen.contains(&(state.to_owned(), is_right)), "no pod was {state}: {:?}", self.seen);
         }
+
         Ok(())
     }
 
@@ -129,6 +137,7 @@ impl Run<'_> {
             Fault::KillContainers => self.kill("app").await?,
             Fault::KillSidecars => self.kill("vault-keep").await?,
         }
+
         Ok(())
     }
 
@@ -149,12 +158,14 @@ impl Run<'_> {
             let running = lists.filter_map(Value::as_array).flatten().filter(|one| one["state"]["running"].is_object());
             anyhow::Ok(running.filter_map(|one| Some(one["restartCount"].as_u64()? + 1)).sum::<u64>())
         };
+
         let mut expected = starts().await?;
         let candidates: Vec<&TestPod> = self.pods.iter().filter(|pod| pod.has_sidecar || container == "app").collect();
         for pod in candidates.sample(&mut self.rng, candidates.len() * 2 / 3) {
             self.bed.node_of(NAMESPACE, &pod.name)?.signal(NAMESPACE, &pod.name, container, Signal::KILL)?;
             expected += 1;
         }
+
         poll_until("the restarts", LIMIT, async || Ok((starts().await? == expected).then_some(()))).await
     }
 
@@ -186,6 +197,7 @@ impl Run<'_> {
                 let value = self.value_in(pod)?;
                 let is_right = users.contains(&value) || self.colours.last() == Some(&value);
                 ensure!(is_right || state != "current", "{} has {value}: {row}", pod.name);
+
                 // With this remedy, the sidecar has done its part.
                 let needs_restart =
                     row["secrets"][0]["advice"].as_str().is_some_and(|text| text.starts_with("Restart the pods"));
@@ -193,6 +205,7 @@ impl Run<'_> {
                 unsettled.extend((pod.has_sidecar && !is_exact).then(|| format!("{value}: {row}")));
                 self.seen.insert((state.to_owned(), is_right));
             }
+
             if unsettled.is_empty() {
                 return Ok(());
             }
@@ -217,6 +230,7 @@ async fn create_pods(bed: &Testbed) -> Result<Vec<TestPod>> {
     let with = WAYS.map(|way| TestPod { name: format!("{way}-keep"), way, has_sidecar: true });
     let without = WAYS.map(|way| TestPod { name: way.to_owned(), way, has_sidecar: false });
     let pods: Vec<TestPod> = with.into_iter().chain(without).filter(|pod| pod.name != "lease").collect();
+
     let data = json!({"colour": format!("vault:{SECRET}#colour")});
     let mut objects =
         vec![json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "colour"}, "stringData": data})];
@@ -244,17 +258,21 @@ fn object(of: &TestPod, login: &str) -> Value {
         "copy" => app["volumeMounts"] = json!([{"name": "copy", "mountPath": "/files"}]),
         _ => {}
     }
+
     if app["volumeMounts"].is_array() {
         app["env"] = json!([]);
     }
+
     match of.way {
         "file" | "sub-path" => options.push(("secret-files", &file)),
         "copy" | "secret-key" => options.push(("resolve", "secret/colour")),
         _ => {}
     }
+
     if of.way == "copy" {
         pod["spec"]["volumes"] = json!([{"name": "copy", "secret": {"secretName": "colour"}}]);
     }
+
     pod["apiVersion"] = json!("v1");
     pod["kind"] = json!("Pod");
     pod["metadata"]["name"] = json!(of.name);

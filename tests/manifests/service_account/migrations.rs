@@ -41,6 +41,7 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
             from_operators(bed, shell).await
         };
         let result = result.await;
+
         shell.one(DELETE).await?;
         shell.one("kubectl delete --ignore-not-found configmap kubernetes-vault-role-ids kubernetes-vault-ca").await?;
         shell.one("vault policy delete default-web && vault policy delete default.web").await?;

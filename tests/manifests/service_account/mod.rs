@@ -55,6 +55,7 @@ const CLEAN_UP: &str = "vault secrets disable internal && vault auth disable kub
 async fn with_existing_vault(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
     let (shell, api) = (Shell::new(bed, true)?, bed.control_plane());
     shell.one(&format!("API='{}' API_CA='{}'", api.url(), api.ca())).await?;
+
     let result = async {
         shell.one(EXISTING).await?;
         shell.all(&steps(PAGE, "install")?).await?;
@@ -101,6 +102,7 @@ async fn expect(bed: &Testbed, namespace: &str, pod: &Value, words: &str) -> Res
         })
     })
     .await?;
+
     ensure!(text.contains(words), "no {words:?} in: {text}");
     Ok(text)
 }
@@ -109,15 +111,18 @@ async fn tutorial(bed: &Testbed) -> Result<()> {
     with_existing_vault(bed, async |shell| {
         let controller = shell.one("kubectl -n kubernetes-vault get all,configmap,serviceaccount -o name").await?;
         ensure!(!controller.contains("kubernetes-vault"), "the installation has {controller}");
+
         let image = "busybox\n          command: [sh, -c, 'trap exit TERM; cat /vault/secrets/database-config.txt; echo; sleep 600 & wait']";
         let objects = block(MIGRATION, "orgchart")?.replace("registry.example/orgchart", image);
         let path = file(bed, "orgchart.yaml", &objects)?;
         shell.one(&format!("kubectl apply -f '{path}' && kubectl rollout status deployment/orgchart")).await?;
+
         let expected = block(MIGRATION, "orgchart-output")?;
         poll_until(&expected, LIMIT, || async {
             Ok((shell.one("kubectl logs deployment/orgchart -c orgchart").await? == expected).then_some(()))
         })
         .await?;
+
         exports_all_keys(bed, shell).await
     })
     .await
@@ -147,9 +152,11 @@ async fn stock_agent(bed: &Testbed) -> Result<()> {
             let image = Image::new(vault.program()).at("/app/vault").env("PATH", "/app:/usr/bin:/bin");
             node.add_image("hashicorp/vault", image)?;
         }
+
         let example = page("examples/vault-agent.yaml")?.replace("https://vault.example:8200", vault.address());
         let path = file(bed, "agent.yaml", &example)?;
         shell.one(&format!("kubectl apply -f '{path}' && kubectl wait --for=condition=Ready pod/shop")).await?;
+
         let rendered = shell.one("kubectl exec shop -c app -- cat /vault/secrets/database.ini").await?;
         ensure!(
             rendered == "[database]\npassword = db-secret-password\nusername = db-readonly-username\n",
@@ -212,16 +219,19 @@ async fn own_path(bed: &Testbed) -> Result<()> {
         shell.one("vault secrets enable -path=secret -version=1 kv").await?;
         let refusal = shell.one("! sh deploy/vault/install.sh --service-account-login").await?;
         ensure!(refusal.contains("needs KV version 2"), "{refusal}");
+
         shell.one("vault secrets disable secret").await?;
         let commands = steps(PAGE, "all-applications")?;
         // A second run finds nothing to change.
         shell.all(&[&commands[..1], &commands].concat()).await?;
         wait_for_policy(bed, "kubernetes-vault-applications").await?;
+
         for (namespace, account) in [("shop", "web"), ("shop", "we"), ("data", "shop")] {
             shell
                 .one(&format!("kubectl create namespace {namespace}; kubectl -n {namespace} create sa {account}"))
                 .await?;
         }
+
         shell.one("vault kv put secret/shop/web/below password=lower").await?;
         for (namespace, account, path, words) in [
             ("shop", "web", "secret/shop/web", "correct-horse"),
@@ -231,6 +241,7 @@ async fn own_path(bed: &Testbed) -> Result<()> {
         ] {
             expect(bed, namespace, &pod("applications", account, &format!("vault:{path}#password")), words).await?;
         }
+
         locks_out(bed, shell).await
     })
     .await
@@ -245,23 +256,28 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
         "pod.boostport.com/vault-refresh-interval": "1s",
     });
     running["spec"]["containers"][0]["command"] = json!(["sh", "-c", "trap exit TERM; sleep 600 & wait"]);
+
     let path = file(bed, "running.json", &running.to_string())?;
     shell
         .one(&format!("kubectl -n shop create -f '{path}' && kubectl -n shop wait --for=condition=Ready pod/running"))
         .await?;
+
     let log_in = "vault write auth/kubernetes-vault-jwt/login role=applications jwt=$KEPT";
     shell
         .one("KEPT=$(kubectl -n shop create token web --duration=8760h --audience=kubernetes-vault-applications)")
         .await?;
     shell.one(log_in).await?;
     shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+
     let refusal = shell.one(&format!("! {log_in}")).await?;
     ensure!(refusal.contains("permission denied"), "{refusal}");
+
     shell.one("vault kv put secret/shop/web password=a-new-one").await?;
     poll_until("a refused login", LIMIT, || async {
         Ok(bed.logs("shop", "running", "vault-keep")?.contains("Cannot log in").then_some(()))
     })
     .await?;
+
     let known = shell.one("kubectl -n shop exec running -c app -- cat /vault/secrets/password").await?;
     ensure!(known == "correct-horse", "the pod has read {known}");
     Ok(())

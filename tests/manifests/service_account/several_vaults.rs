@@ -31,6 +31,7 @@ async fn add_secret(shell: &Shell, variables: &str, password: &str) -> Result<()
         echo 'path "internal/data/*" {{ capabilities = ["read"] }}' | vault policy write internal-app -)"#
     );
     shell.one(&commands).await?;
+
     // A new store refuses writes until it has upgraded itself.
     let put = format!("{variables} vault kv put internal/database/config password={password}");
     poll_until(&put, LIMIT, || async { Ok(shell.one(&put).await.ok().map(drop)) }).await
@@ -53,6 +54,7 @@ pub(super) async fn vaults_and_mounts(bed: &Testbed) -> Result<()> {
             shell.one("vault delete auth/kubernetes/role/internal-app").await?;
             expect(bed, "default", &annotated, "db-secret-password").await.map(drop)
         };
+
         let result = result.await;
         let clean_up = "vault auth disable teams/shop && helm uninstall payments -n kubernetes-vault --ignore-not-found &&
             kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy -l app.kubernetes.io/instance=payments &&

@@ -59,5 +59,6 @@ pub(super) fn bad_values() -> Result<()> {
     ] {
         ensure_refused(&["--set=watcher.enabled=true", "--set", values], words)?;
     }
+
     Ok(())
 }

@@ -18,9 +18,11 @@ pub(crate) fn check(history: &History) -> Vec<String> {
     broken.extend(acknowledged_proposals_are_applied(history));
     broken.extend(only_a_lost_majority_is_replaced(history));
     broken.extend(no_cluster_starts_beside_a_running_member(history));
+
     for (cluster, log) in &history.logs {
         broken.extend(acknowledged_proposals_are_in_the_log(history, *cluster, log));
     }
+
     broken
 }
 
@@ -35,6 +37,7 @@ fn only_a_lost_majority_is_replaced(history: &History) -> Vec<String> {
             _ => {}
         }
     }
+
     broken
 }
 
@@ -64,11 +67,13 @@ fn no_cluster_starts_beside_a_running_member(history: &History) -> Vec<String> {
                     broken
                         .push(format!("at {at} ms {n} started a second cluster, but a member of {first} was running"));
                 }
+
                 members.insert(storage, cluster);
             }
             _ => {}
         }
     }
+
     broken
 }
 
@@ -80,6 +85,7 @@ fn one_leader_per_term(history: &History) -> Vec<String> {
             leaders.entry((*cluster, by.term)).or_default().insert((*n, by.boot));
         }
     }
+
     let several = leaders.into_iter().filter(|(_, leaders)| leaders.len() > 1);
     several.map(|((_, term), leaders)| format!("term {} has several leaders: {leaders:?}", term.0)).collect()
 }
@@ -93,6 +99,7 @@ fn no_other_replica_holds_the_lease(history: &History) -> Vec<String> {
         if let EventKind::Leads { n, cluster: Some(cluster), .. } = what {
             led.insert(*n, *cluster);
         }
+
         let EventKind::Lease { n, cluster, term, held: true } = what else { continue };
         let Some((cluster, epoch)) = cluster.or(led.get(n).copied()) else { continue };
         let lease = (epoch, *term);
@@ -103,6 +110,7 @@ fn no_other_replica_holds_the_lease(history: &History) -> Vec<String> {
             broken.push(format!("at {at} ms {n} holds the lease of {lease:?}, and {} that of {:?}", known.1, known.0));
         }
     }
+
     broken
 }
 
@@ -113,6 +121,7 @@ fn a_node_id_stands_for_one_storage(history: &History) -> Vec<String> {
             storages.entry(*node).or_default().insert(*storage);
         }
     }
+
     let reused = storages.into_iter().filter(|(_, storages)| storages.len() > 1);
     reused.map(|(node, storages)| format!("node id {node} was given to several storages: {storages:?}")).collect()
 }
@@ -158,6 +167,7 @@ fn proposals(history: &History) -> BTreeMap<u64, Proposal<'_>> {
             _ => {}
         }
     }
+
     all
 }
 
@@ -173,12 +183,14 @@ fn acknowledged_proposals_are_in_the_log(history: &History, cluster: ClusterId, 
             broken.push(format!("entry {} was never proposed: {}", logged.index, logged.command));
         }
     }
+
     let mut ordered: Vec<(&Proposal<'_>, usize)> = Vec::new();
     for (op, proposal) in &all {
         let (Some(_), Some(reply)) = (proposal.ended, proposal.reply) else { continue };
         if history.cluster_of_proposal(proposal.begun) != Some(cluster) || history.may_be_lost(proposal.begun) {
             continue;
         }
+
         let places = log.iter().enumerate().filter(|(_, logged)| logged.command == *proposal.command);
         let mut matching = places.filter(|(place, _)| replies[*place] == *reply).map(|(place, _)| place);
         match matching.next() {
@@ -188,6 +200,7 @@ fn acknowledged_proposals_are_in_the_log(history: &History, cluster: ClusterId, 
             None => broken.push(format!("proposal {op} was answered {reply:?} and is lost: {}", proposal.command)),
         }
     }
+
     ordered.sort_by_key(|(_, place)| *place);
     let mut begun = 0;
     for (proposal, place) in ordered {
@@ -196,5 +209,6 @@ fn acknowledged_proposals_are_in_the_log(history: &History, cluster: ClusterId, 
         }
         begun = begun.max(proposal.begun);
     }
+
     broken
 }

@@ -61,6 +61,7 @@ impl Model {
                 None => Err(Refused::NotOpen),
             },
         };
+
         match answered {
             Ok(()) => Reply::Done,
             Err(why) => Reply::Refused(why),
@@ -74,20 +75,24 @@ impl Model {
             Command::Outcome(outcome) => (outcome.at, None),
             Command::Upgrade(_) => return,
         };
+
         if self.upgraded {
             if term != Some(logged.term) {
                 return;
             }
+
             self.latest = at;
             let mut future: Vec<_> =
                 self.instances.values_mut().filter(|one| one.settled() >= Some(at.plus(TOMBSTONE_AGE))).collect();
             future.sort_by_key(|instance| instance.closed);
             future.into_iter().rev().take(16).for_each(|instance| instance.closed = Some(at));
+
             let first = self.leaders.entry(logged.term).and_modify(|first| *first = at.min(*first)).or_insert(at);
             if at.since(*first).as_secs() < 60 {
                 return;
             }
         }
+
         self.latest = self.latest.max(at);
         self.instances.retain(|_, one| one.settled().is_none_or(|closed| self.latest.since(closed) < TOMBSTONE_AGE));
     }
@@ -117,23 +122,27 @@ impl Instance {
             let again = known.by == by && known.state == AttemptState::Claimed;
             return if again { Ok(()) } else { Err(Refused::NotOpen) };
         }
+
         if self.closed.is_some() {
             return Err(Refused::Closed);
         }
         if self.attempts.iter().any(|attempt| attempt.by == by && attempt.state == AttemptState::Issued) {
             return Err(Refused::Busy);
         }
+
         self.attempts.retain(|attempt| attempt.state != AttemptState::Claimed);
         for attempt in &mut self.attempts {
             if attempt.state == AttemptState::Issued {
                 attempt.state = AttemptState::Unknown;
             }
         }
+
         if self.attempts.len() >= MAX_ATTEMPTS {
             let over = self.attempts.iter().position(|attempt| matches!(attempt.state, AttemptState::Over(_)));
             let Some(over) = over else { return Err(Refused::TooManyAttempts) };
             self.attempts.remove(over);
         }
+
         self.attempts.push(Attempt { id, by, state: AttemptState::Claimed, accessor: None });
         Ok(())
     }
@@ -142,10 +151,12 @@ impl Instance {
         if self.closed.is_some() {
             return Err(Refused::Closed);
         }
+
         let attempt = self.attempts.iter_mut().find(|attempt| attempt.id == *id).ok_or(Refused::NotOpen)?;
         if attempt.by != by {
             return Err(Refused::Fenced);
         }
+
         match attempt.state {
             AttemptState::Claimed => {
                 (attempt.state, attempt.accessor) = (AttemptState::Issued, Some(accessor));
@@ -166,6 +177,7 @@ impl Instance {
                 };
             }
         }
+
         let accepted = |attempt: &Attempt| attempt.state == AttemptState::Over(Verdict::Accepted);
         if close || self.attempts.iter().any(accepted) {
             self.closed.get_or_insert(latest);

@@ -55,6 +55,7 @@ pub(crate) fn check(history: &History) -> Vec<String> {
     for (place, event) in history.events.iter().enumerate() {
         reading.read(place, event);
     }
+
     // Commands may be committed without their proposer's knowledge; these count. The model refuses commands that came
     // too late; these do not.
     for log in history.logs.values() {
@@ -63,6 +64,7 @@ pub(crate) fn check(history: &History) -> Vec<String> {
             reading.committed(&logged.command);
         }
     }
+
     let mut broken = std::mem::take(&mut reading.broken);
     broken.extend(reading.verdicts_match_receivers());
     broken.extend(reading.remaining_secrets(history));
@@ -96,11 +98,13 @@ impl Reading {
                 if let Command::Issued(issued) = command {
                     self.of(&issued.attempt).issue_proposed.get_or_insert(place);
                 }
+
                 if let Command::Outcome(outcome) = command {
                     for (attempt, _) in &outcome.verdicts {
                         self.of(attempt).container = Some(outcome.key.container_id.clone());
                     }
                 }
+
                 self.proposed.insert(*op, (place, command.clone()));
             }
             EventKind::Answered { op, reply: Some(Reply::Done), .. } => {
@@ -175,6 +179,7 @@ impl Reading {
         if needs_proof && proven_by.is_empty() {
             self.broken.push(format!("at {at} ms controller {n} wanted a secret_id for {attempt} without a proof"));
         }
+
         let after_forgetting = self.may_have_forgotten;
         let known = self.of(attempt);
         known.pod = Some(pod.clone());
@@ -187,6 +192,7 @@ impl Reading {
         let known = self.of(attempt);
         let is_covered = !known.needs_proof || (is_proven && (known.sent || known.proven_by.contains(&connection)));
         known.sent = true;
+
         if !is_covered {
             self.broken.push(format!("at {at} ms {attempt} was pushed over a connection without its proof"));
         }
@@ -212,6 +218,7 @@ impl Reading {
     fn accepted(&mut self, at: u64, instance: u64, attempt: &AttemptId) {
         let known = self.of(attempt);
         known.accepted_by = Some(instance);
+
         if known.revoked.is_some() {
             self.broken.push(format!("at {at} ms instance {instance} accepted {attempt}, which was already revoked"));
         }
@@ -226,6 +233,7 @@ impl Reading {
         for (id, attempt) in &self.attempts {
             let Some(verdict) = attempt.verdict else { continue };
             let taken = attempt.accepted_by.and_then(|instance| self.instances.get(&instance));
+
             // An init container that failed does not use what it accepted: its successor gets a new secret_id.
             // Another pod at a reused address must not use it at all.
             let of_use =
@@ -237,6 +245,7 @@ impl Reading {
                 Verdict::Refused | Verdict::RefusedForGood | Verdict::NeverSent => of_use.is_some(),
                 Verdict::Unknown | Verdict::Lost => false,
             };
+
             if wrong {
                 broken.push(format!("the ledger calls {id} {verdict:?}; taken: {}", taken.is_some()));
             }
@@ -247,6 +256,7 @@ impl Reading {
                 broken.push(format!("{id} was revoked, but its init container had accepted it"));
             }
         }
+
         broken
     }
 
@@ -264,6 +274,7 @@ impl Reading {
             let is_of_another_pod = other.pod.is_some() && other.pod != attempt.pod;
             is_of_another_pod || other.container.is_some() && other.container != attempt.container
         };
+
         let mut meant = self.instances.values().filter(|instance| Some(&instance.pod) == attempt.pod.as_ref());
         meant.any(|instance| {
             instance.kind != Kind::Rust
@@ -284,6 +295,7 @@ impl Reading {
             if !refused || !left.contains(id) {
                 continue;
             }
+
             // No controller knows of a secret_id that was never recorded as issued.
             let known = attempt.issued.is_some();
             if history.destroy_allowed && known && !attempt.revoke_tried {
@@ -294,6 +306,7 @@ impl Reading {
                 broken.push(format!("{id} was reported as revoked, but its secret_id can still be unwrapped"));
             }
         }
+
         // Without a verdict, only secret_ids that were never recorded may be left.
         for id in obtainable {
             let attempt = &self.attempts[id];
@@ -302,6 +315,7 @@ impl Reading {
                 broken.push(format!("{id} was issued and has no verdict, but its secret_id can still be unwrapped"));
             }
         }
+
         broken
     }
 }

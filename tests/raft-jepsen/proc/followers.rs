@@ -47,6 +47,7 @@ async fn roles(replicas: &Replicas) -> Result<(String, Vec<String>)> {
 async fn slow_disks(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
     let (leader, followers) = roles(replicas).await?;
     followers.iter().try_for_each(|pod| machine::set(cluster, pod, Fault::SyncDelay { ms: SYNC_MS }))?;
+
     let pod = async |n: u16| {
         sleep(EVERY * n.into()).await;
         run_pod(cluster.client.clone(), CASE, FIRST_POD + n).await.map(|served| served.waited)
@@ -54,6 +55,7 @@ async fn slow_disks(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
     let mut waits = try_join_all((0..PODS).map(pod)).await?;
     followers.iter().try_for_each(|pod| machine::set(cluster, pod, Fault::None))?;
     waits.sort_unstable();
+
     let metrics = replicas.setup.controller.metrics_of(cluster, &leader).await?;
     let destroyed: u64 =
         sample(&metrics, "kubernetesvault_incidents_total{kind=\"never_sent\"}").context("no metric")?;
@@ -62,6 +64,7 @@ async fn slow_disks(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
         "slow disks: {PODS} pods, half within {half:?}, all within {longest:?}; {destroyed} secret_ids destroyed"
     );
     ensure!(destroyed == 0, "slow disks have cost the leader its lease");
+
     let log = cluster.logs(replicas.namespace(), &followers[0], NAME).await?;
     ensure!(log.contains("the disk of raftDir is slow"), "no warning names the disk");
     Ok(())
@@ -72,20 +75,24 @@ async fn unlisted(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
     let (leader, followers) = roles(replicas).await?;
     let (alone, hidden) = (&followers[0], [leader.clone(), followers[1].clone()]);
     let before = replicas.status(&leader).await?;
+
     let label = async |label: &str| {
         cluster.bed()?.kubectl(&["label", "pod", &hidden[0], &hidden[1], "-n", replicas.namespace(), label]).await
     };
     label(&format!("{LABEL}-")).await?;
     replicas.cut(alone, &hidden).await?;
     replicas.wait_for_line("is not among the endpoints of the service, but its pod").await?;
+
     let recover = replicas.run(alone, &["recover", "--yes"]).await?;
     ensure!(!recover.status.success(), "recover replaced a running majority");
+
     // Without its storage it knows nothing of the others.
     cluster.shell(replicas.namespace(), alone, NAME, "rm -rf /var/lib/kubernetes-vault/*").await?;
     replicas.signal(alone, Signal::KILL)?;
     replicas.wait_for_line("is not among the endpoints of the service and does not answer").await?;
     replicas.heal(alone).await?;
     label(&format!("{LABEL}={NAME}")).await?;
+
     let after = replicas.status(&replicas.settled(3).await?).await?;
     ensure!(["cluster", "epoch"].iter().all(|key| before[key] == after[key]), "{before} became {after}");
     Ok(())
@@ -97,6 +104,7 @@ async fn lost(cluster: &Cluster, replicas: &Replicas) -> Result<()> {
     replicas.signal(&followers[0], Signal::STOP)?;
     sleep(BETWEEN_LOSSES).await;
     replicas.signal(&followers[1], Signal::STOP)?;
+
     let since = Instant::now();
     try_join_all(followers.iter().map(|pod| cluster.delete_pod(replicas.namespace(), pod))).await?;
     run_pod(cluster.client.clone(), CASE, FIRST_POD + PODS).await?;

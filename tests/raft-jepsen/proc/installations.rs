@@ -101,6 +101,7 @@ async fn run_part(cluster: &Arc<Cluster>, previous: &Path, part: &Part) -> Resul
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(OLD_CONTROLLER, controller_image(previous))?;
     node.add_image(OLD_INIT, Image::new(previous.with_file_name("kubernetes-vault-init")))?;
+
     let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
     let installation = Installation { way, secrets, previous, replicas: Replicas::up(cluster, plan).await? };
     let result = Box::pin(installation.there_and_back(first_pod)).await;
@@ -112,27 +113,32 @@ impl Installation<'_> {
         let setup = &self.replicas.setup;
         self.apply(Step::Install).await?;
         self.replicas.settled(3).await?;
+
         let applications = match self.secrets {
             Secrets::None => Applications::new(setup).await?,
             Secrets::ForwardOnly | Secrets::BothWays => Applications::with_secrets(setup).await?,
         };
+
         let new = image("init");
         // An image can be changed in place, so each init container meets each sidecar.
         let mut images = vec![[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, &new]];
         if self.secrets != Secrets::ForwardOnly {
             images.push([&new, OLD_INIT]);
         }
+
         let pods = |prefix: &str, kind: Kind| -> Vec<_> {
             images.iter().enumerate().map(|(index, images)| (format!("{prefix}-{index}"), kind, *images)).collect()
         };
         let work = async {
             let throughout = pods("throughout", Kind::Periodic);
             applications.start(&throughout).await?;
+
             for (step, name, first_pod) in
                 [(Step::Upgrade, "up", first_pod), (Step::RollBack, "back", first_pod + 5_000)]
             {
                 let calling = pods(name, Kind::Short);
                 applications.start(&calling).await?;
+
                 let calls = async {
                     try_join_all(calling.iter().map(|(name, ..)| applications.replaced(name))).await?;
                     applications.stop(&calling).await
@@ -140,8 +146,10 @@ impl Installation<'_> {
                 tokio::try_join!(calls, self.apply_under_load(step, first_pod))?;
                 applications.change_secret(name).await?;
             }
+
             applications.stop(&throughout).await
         };
+
         applications.checked_during(Box::pin(work)).await?;
         println!("{}: {} checks of valid tokens", setup.name, applications.valid_checks());
         Ok(())
@@ -152,6 +160,7 @@ impl Installation<'_> {
         let (old, known) = (replicas.uids().await?, setup.secret_ids().await?.len());
         let (stop, stopped) = watch::channel(false);
         let pods = tokio::spawn(load::run_pods(setup.cluster.client.clone(), setup.name, first_pod, stopped));
+
         self.apply(step).await?;
         replicas.replaced(&old).await?;
         stop.send_replace(true);
@@ -171,6 +180,7 @@ impl Installation<'_> {
         let mut helm = Command::new(testbed::helm()?);
         helm.env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
         helm.args(["--namespace", self.replicas.namespace()]);
+
         match step {
             Step::Install => helm.args(["install", NAME]).arg(self.previous.with_file_name(CHART)).args([
                 "--set=replicaCount=3,calls.enabled=true".to_owned(),
@@ -183,6 +193,7 @@ impl Installation<'_> {
                 .arg(format!("--set=image.repository={}", programs::CONTROLLER_IMAGE)),
             Step::RollBack => helm.args(["rollback", NAME]),
         };
+
         output_of(&mut helm).await.map(drop)
     }
 
@@ -191,6 +202,7 @@ impl Installation<'_> {
         let mut command = Command::new(if is_new { programs::controller()? } else { self.previous.to_owned() });
         command.args(["manifests", "replicated", "--namespace", self.replicas.namespace()]);
         command.args(["--watch-namespace", self.replicas.setup.name]);
+
         for mut object in documents(&output_of(&mut command).await?)? {
             if let Some(config) = object.pointer_mut("/data/kubernetes-vault.yml") {
                 // 941e476 has no flag for it.
@@ -199,8 +211,10 @@ impl Installation<'_> {
             if let Some(image) = object.pointer_mut("/spec/template/spec/containers/0/image").filter(|_| !is_new) {
                 *image = OLD_CONTROLLER.into();
             }
+
             self.replicas.setup.cluster.apply(&object).await?;
         }
+
         Ok(())
     }
 }

@@ -31,13 +31,16 @@ fn main() -> Result<ExitCode> {
     // Nothing can be downloaded in the sandbox.
     let previous_vault = testbed::previous_vault()?;
     testbed::enter();
+
     let mut runner = Runner::from_args();
     let seed = number("KV_PROC_SEED").unwrap_or_else(rand::random);
     let replay = move || format!("KV_PROC_SEED={seed}");
     eprintln!("proc: {}", replay());
+
     // A case stops servers and cuts links, so it has its testbed to itself.
     let (plain, tls) = (Pool::new(1, 1, || start(false)), Pool::new(1, 1, || start(true)));
     let access = Access::Exclusive;
+
     // On busy cores a crashed API server needs 40 s to start. Late heartbeats cost the leader its lease, which `followers`
     // would blame on the disks.
     let alone = Marks::NONE.alone();

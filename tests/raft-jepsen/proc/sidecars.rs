@@ -50,8 +50,10 @@ struct Run<'a> {
 pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     let replicas = Replicas::up(cluster, Plan { calls: true, rules: RULES.into(), ..Plan::new(CASE) }).await?;
     replicas.settled(3).await?;
+
     let applications = Applications::new(&replicas.setup).await?;
     let init = image("init");
+
     let kinds = [Kind::Periodic, Kind::MaxTtl, Kind::Batch].into_iter().cycle();
     let pods = (0..number("KV_SIDECARS").unwrap_or(SIDECARS)).zip(kinds);
     let pods: Vec<_> = pods.map(|(index, kind)| (format!("{}-{index}", kind.name()), kind, [&*init; 2])).collect();
@@ -63,6 +65,7 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
         random: StdRng::seed_from_u64(seed),
         happened: [].into(),
     };
+
     let started = Instant::now();
     let result = applications.checked_during(async {
         applications.start(&pods).await?;
@@ -71,9 +74,11 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     });
     let result = Box::pin(result).await.with_context(|| format!("after {:?}: {:?}", started.elapsed(), run.happened));
     replicas.with_logs(result).await?;
+
     let (seconds, secret_ids) = (started.elapsed().as_secs(), replicas.deliveries()?.len());
     let (sidecars, checks) = (pods.len(), applications.valid_checks());
     println!("{sidecars} sidecars, {seconds} s, {checks} checks, {secret_ids} secret_ids: {:?}", run.happened);
+
     // One for the start. A periodic token needs no other, and the others one a minute at most.
     let expiring = pods.iter().filter(|(_, kind, _)| *kind != Kind::Periodic).count();
     let allowed = sidecars + expiring * usize::try_from(seconds / 60)?;
@@ -88,6 +93,7 @@ impl Run<'_> {
         self.add_next_ca().await?;
         self.inject(Fault::RestartReplicas).await?;
         self.wait_for_next_ca().await?;
+
         let mut round = vec![Fault::ChangeCa, Fault::SealVault, Fault::KillLeader, Fault::KillSidecars];
         // A sidecar that cannot verify Vault loses its token one lease after the change.
         let mut end = started + duration;
@@ -98,11 +104,13 @@ impl Run<'_> {
                 if fault == Fault::ChangeCa {
                     end = end.max(Instant::now() + LEASE);
                 }
+
                 sleep(BETWEEN_FAULTS).await;
                 if Instant::now() >= end && self.happened.len() > round.len() {
                     return Ok(());
                 }
             }
+
             round = vec![Fault::RestartReplicas, Fault::SealVault, Fault::KillLeader, Fault::KillSidecars];
         }
     }
@@ -127,8 +135,10 @@ impl Run<'_> {
     async fn inject(&mut self, fault: Fault) -> Result<()> {
         let (replicas, cluster) = (self.replicas, &self.replicas.setup.cluster);
         let vault = cluster.bed()?.vault()?;
+
         let times = self.happened.entry(fault).or_default();
         *times += 1;
+
         match fault {
             Fault::SealVault => {
                 vault.seal().await?;
@@ -144,6 +154,7 @@ impl Run<'_> {
                     let restarted = || async { Ok((cluster.starts(CASE, pod, KEEP)? > starts).then_some(())) };
                     eventually("restarted sidecar", LIMIT, restarted).await?;
                 }
+
                 Ok(())
             }
             Fault::RestartReplicas => {

@@ -63,8 +63,10 @@ async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
         Ok(replicas.statuses().await?.iter().all(|seen| seen.status["ledger"]["format"] == 2).then_some(()))
     });
     replicas.with_logs(upgraded.await).await?;
+
     let metrics = replicas.setup.controller.metrics_of(&replicas.setup.cluster, &format!("{NAME}-0")).await?;
     ensure!(metrics.contains("\nkubernetesvault_ledger_format 2\n"), "the metric does not show the format");
+
     set_version(replicas, RELEASED, "").await?;
     let refused = eventually("refusal of the released version", LIMIT, || async {
         // A StatefulSet may begin with any replica that is not ready yet.
@@ -74,8 +76,10 @@ async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
                 return Ok(Some(()));
             }
         }
+
         Ok(None)
     });
+
     replicas.with_logs(refused.await).await?;
     serve_one(replicas, pod).await
 }
@@ -108,6 +112,7 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     let client = &replicas.setup.cluster.client;
     let (stop, stopped) = watch::channel(false);
     let workload = tokio::spawn(run_pods(client.clone(), CASE, first, stopped));
+
     let updated = async {
         update(replicas, &image("controller"), "").await?;
         eventually("new snapshot", LIMIT, || async { Ok((snapshot(replicas).await? > before).then_some(())) }).await?;
@@ -116,6 +121,7 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     let updated = updated.await;
     stop.send_replace(true);
     replicas.with_logs(updated).await?;
+
     let served = replicas.with_logs(workload.await?).await?;
     replicas.with_logs(check(replicas, known, &served, storage).await).await?;
     delete_pods(client, CASE).await
@@ -153,6 +159,7 @@ fn seeded_set() -> Result<Value> {
         "env": [{"name": "PATH", "value": "/usr/bin:/bin"}, name],
         "volumeMounts": [{"name": "seed", "mountPath": "/seed"}, {"name": "raft", "mountPath": "/raft"}],
     }]);
+
     let volume = json!({"name": "seed", "hostPath": {"path": SEED, "type": "DirectoryOrCreate"}});
     spec["volumes"].as_array_mut().context("no volumes")?.push(volume);
     Ok(set)

@@ -16,6 +16,7 @@ pub async fn read_request(stream: &mut (impl AsyncBufRead + Unpin)) -> Result<Re
     while !head.ends_with("\r\n\r\n") {
         ensure!(stream.read_line(&mut head).await? > 0, "the client closed the connection");
     }
+
     let (first, rest) = head.split_once(" HTTP/1.1\r\n").context("not HTTP/1.1")?;
     let (method, path) = first.split_once(' ').context("no path")?;
     let headers = rest.lines().filter_map(|line| line.split_once(':'));

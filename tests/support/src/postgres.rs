@@ -37,6 +37,7 @@ impl Postgres {
         let (programs, directory) = (programs()?, tempfile::tempdir()?);
         let (data, password) = (directory.path().join("data"), directory.path().join("password"));
         fs::write(&password, ADMIN_PASSWORD)?;
+
         let command = |program: &str| {
             let mut command = Command::new("unshare");
             command.args(AS_NOBODY).arg(programs.join(program)).arg("-D").arg(&data).current_dir(directory.path());
@@ -46,11 +47,14 @@ impl Postgres {
         initdb.args(["--no-sync", "--no-locale", "--auth=scram-sha-256", "-U", ADMIN, "--pwfile"]).arg(&password);
         Process::start(initdb)?.wait().await?.expect(0, &[])?;
         fs::write(data.join("pg_hba.conf"), "host all all all scram-sha-256\n")?;
+
         let port = crate::ports::unused();
         let mut postgres = command("postgres");
         postgres.args(["-h", &BRIDGE_IP.to_string(), "-p", &port.to_string()]).args(SETTINGS);
+
         let mut server = Process::start(postgres)?;
         server.wait_for_log("ready to accept connections").await?;
+
         let postgres = Self { programs, port, _server: server, _directory: directory };
         postgres.query(ADMIN, ADMIN_PASSWORD, "CREATE TABLE created (name text)").await?;
         Ok(postgres)
@@ -65,6 +69,7 @@ impl Postgres {
             "connection_url": url + "?sslmode=disable", "username": ADMIN, "password": ADMIN_PASSWORD,
         });
         vault.write(&format!("{mount}/config/postgres"), &connection).await?;
+
         let role =
             json!({"db_name": "postgres", "creation_statements": CREATE_USER, "default_ttl": ttl, "max_ttl": max_ttl});
         vault.write(&format!("{mount}/roles/app"), &role).await.map(drop)
@@ -97,6 +102,7 @@ impl Postgres {
         let server = format!("host={BRIDGE_IP} port={} dbname=postgres sslmode=disable gssencmode=disable", self.port);
         psql.env_clear().env("PGUSER", user).env("PGPASSWORD", password).kill_on_drop(true);
         psql.args(["--no-psqlrc", "--no-password", "--tuples-only", "--no-align", "--command", query, &server]);
+
         let output = tokio::time::timeout(LIMIT, psql.output()).await.context("psql does not exit")??;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
         Ok(String::from_utf8(output.stdout)?.lines().map(str::to_owned).collect())

@@ -38,9 +38,11 @@ pub struct Exited {
 impl Process {
     pub fn start(mut command: Command) -> Result<Self> {
         static STARTED: AtomicUsize = AtomicUsize::new(0);
+
         let stem = Path::new(testbed::ROOT).join(format!("process-{}", STARTED.fetch_add(1, Ordering::Relaxed)));
         let output = Output { out: stem.with_extension("out"), err: stem.with_extension("err") };
         command.stdin(Stdio::null()).stdout(File::create(&output.out)?).stderr(File::create(&output.err)?);
+
         let child = command.kill_on_drop(true).spawn();
         let child = child.with_context(|| format!("cannot start {}", command.as_std().get_program().display()))?;
         Ok(Self { command, child, output })

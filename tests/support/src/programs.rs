@@ -32,6 +32,7 @@ fn find(variable: &str, name: &str) -> Result<PathBuf> {
         ensure!(path.is_file(), "{variable} names {}, which is not a file", path.display());
         return Ok(path);
     }
+
     let path = target_directory().join("debug").join(name);
     ensure!(path.is_file(), "{} is missing: run scripts/programs", path.display());
     Ok(path)

@@ -64,12 +64,15 @@ impl Shell {
         for name in ["deploy", "charts"] {
             symlink(root.join(name), folder.path().join(name))?;
         }
+
         let images = folder.path().join("target/images");
         std::fs::create_dir_all(&images)?;
         symlink(root.join("deploy"), images.join("deploy"))?;
+
         let chart = root.join("charts/kubernetes-vault");
         let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(images).status()?;
         ensure!(copied.success(), "cp: {copied}");
+
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;
         bed.write_kubectl(&bin)?;
@@ -79,6 +82,7 @@ impl Shell {
         symlink(target_directory().join("debug").join(PLUGIN), bin.join(PLUGIN))?;
         write_sh(&bin)?;
         std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
+
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
         environment.push(("PATH".to_owned(), path));
         // Without it, each shell would discover the cluster's APIs again.
@@ -112,6 +116,7 @@ impl Shell {
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .kill_on_drop(true);
+
         bash
     }
 

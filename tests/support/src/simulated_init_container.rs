@@ -103,6 +103,7 @@ impl Receiver {
                 tokio::spawn(serve(stream, tls.clone(), token.clone(), script.clone(), shared.clone()));
             }
         });
+
         Ok(Self { ip, pushes, task })
     }
 
@@ -142,15 +143,18 @@ async fn serve(
         Some(Reaction::NoHandshake) => return std::future::pending().await,
         _ => {}
     }
+
     let (mut stream, body) = read_push(&tls, token.as_deref(), stream).await?;
     let message: Value = serde_json::from_slice(&body)?;
     let echo = format!("{} is no token: {message}", message["token"].as_str().unwrap_or_default());
     let attempt = message["attempt"].as_str().unwrap_or_default().to_owned();
+
     let index = {
         let mut pushes = pushes.lock();
         pushes.push(Push { message, at: Instant::now() });
         pushes.len() - 1
     };
+
     let reaction = script.get(index).or(script.last()).cloned().context("no script")?;
     match reaction {
         Reaction::Answers(status, head, body) => answer(&mut stream, status, head, body, body.len()).await,
@@ -201,11 +205,13 @@ pub fn acceptor(clients: Arc<dyn ClientCertVerifier>, shows_token: bool) -> Resu
 pub async fn read_push(tls: &TlsAcceptor, token: Option<&str>, stream: TcpStream) -> Result<(Connection, Vec<u8>)> {
     // As in our init container.
     stream.set_nodelay(true)?;
+
     let mut stream = BufReader::new(tls.accept(stream).await?);
     if let Some(token) = token {
         read_request(&mut stream).await?;
         respond(&mut stream, 200, "", token.as_bytes(), token.len()).await?;
     }
+
     let Request { method, path, body, .. } = read_request(&mut stream).await?;
     ensure!(method == "POST" && path == "/", "not a push: {method} {path}");
     Ok((stream, body))

@@ -67,6 +67,7 @@ impl NodeAgent {
         node::register(&options.client, &options.node, IpAddr::V4(options.node_ip), options.minor_version).await?;
         let context = Arc::new(Context::new(options));
         let heartbeat = tokio::spawn(node::heartbeat(context.client.clone(), context.node.clone()));
+
         let pods = tokio::spawn(watch_pods(context.clone()));
         let slices = tokio::spawn(watch_slices(context.clone()));
         let reader = Self { context: context.clone(), tasks: Vec::new() };
@@ -213,6 +214,7 @@ async fn watch_pods(context: Arc<Context>) {
     let config = watcher::Config::default().fields(&format!("spec.nodeName={}", context.node));
     let events = watcher(pods, config).backoff(watcher::DefaultBackoff::default());
     pin_mut!(events);
+
     let mut workers: BTreeMap<String, watch::Sender<Option<Pod>>> = BTreeMap::new();
     let mut listed: Vec<String> = Vec::new();
     while let Some(event) = events.next().await {
@@ -242,15 +244,18 @@ fn apply(context: &Arc<Context>, workers: &mut BTreeMap<String, watch::Sender<Op
         let _ = sender.send(Some(pod));
         return;
     }
+
     let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
     let finished = matches!(phase, Some("Succeeded" | "Failed"));
     if finished && pod.metadata.deletion_timestamp.is_none() {
         return;
     }
+
     let (sender, updates) = watch::channel(Some(pod.clone()));
     let (command_sender, commands) = mpsc::channel(COMMANDS);
     context.enter(uid.clone(), Entry::new(&pod, command_sender));
     workers.insert(uid, sender);
+
     let worker = PodTask::new(context.clone(), pod);
     tokio::spawn(worker.run(updates, commands));
 }
@@ -266,6 +271,7 @@ async fn watch_slices(context: Arc<Context>) {
     let slices: Api<EndpointSlice> = Api::all(context.client.clone());
     let events = watcher(slices, watcher::Config::default()).backoff(watcher::DefaultBackoff::default());
     pin_mut!(events);
+
     while let Some(event) = events.next().await {
         let changed = match event {
             Ok(watcher::Event::Apply(slice) | watcher::Event::InitApply(slice)) => context.name_slice(&slice),

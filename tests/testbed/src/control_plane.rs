@@ -62,6 +62,7 @@ impl ControlPlane {
             ip,
         };
         plane.write_files()?;
+
         let etcd = Server::spawn("etcd", &plane.servers.etcd, &flags::etcd(&plane.directory, ip), &plane.directory)?;
         *plane.etcd.lock().await = Some(etcd);
         plane.start_api_server().await?;
@@ -168,6 +169,7 @@ impl ControlPlane {
     pub async fn start_api_server(&self) -> Result<()> {
         let mut slot = self.api_server.lock().await;
         ensure!(slot.is_none(), "the API server is already running");
+
         let flags = flags::api_server(&self.directory, self.ip, self.servers.kubernetes_minor, &self.options);
         let server = Server::spawn("kube-apiserver", &self.servers.api_server, &flags, &self.directory)?;
         let server = slot.insert(server);
@@ -224,6 +226,7 @@ impl ControlPlane {
             Server::spawn("kube-controller-manager", &self.servers.controller_manager, &manager, directory)?,
             Server::spawn("kube-scheduler", &self.servers.scheduler, &scheduler, directory)?,
         ]);
+
         Ok(())
     }
 
@@ -234,6 +237,7 @@ impl ControlPlane {
         let maps: Api<ConfigMap> = Api::namespaced(client, "default");
         let mut others = self.others.lock().await;
         let manager = others.first_mut().context("no controller-manager")?;
+
         manager
             .wait_until("default ServiceAccount", START_LIMIT, || async {
                 accounts.get("default").await?;
@@ -259,13 +263,16 @@ impl ControlPlane {
             let path = self.directory.join(name);
             fs::write(&path, content).with_context(|| format!("cannot write {}", path.display()))?;
         }
+
         let admin = self.authority.client("testbed-admin", ADMINISTRATORS)?;
         self.write_kubeconfig(&self.kubeconfig(), &admin)?;
+
         // These user names have only their default permissions in Kubernetes.
         for user in ["system:kube-controller-manager", "system:kube-scheduler"] {
             let path = self.directory.join(format!("{}.kubeconfig", user.replace(':', "-")));
             self.write_kubeconfig(&path, &self.authority.client(user, "testbed")?)?;
         }
+
         Ok(())
     }
 

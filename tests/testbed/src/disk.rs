@@ -31,6 +31,7 @@ impl Disk {
                 self.release_reserved(&entry.path())?;
             }
         }
+
         let mut ballast = File::create(self.folder.join(BALLAST))?;
         loop {
             match ballast.write_all(&BLOCK) {

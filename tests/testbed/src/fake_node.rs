@@ -25,11 +25,13 @@ pub async fn register(client: &Client) -> Result<()> {
     let nodes: Api<Node> = Api::all(client.clone());
     let node: Node = serde_json::from_value(json!({"metadata": {"name": NODE}}))?;
     nodes.create(&PostParams::default(), &node).await.context("cannot register the node")?;
+
     let ready = json!({"status": {"conditions": [{
         "type": "Ready", "status": "True", "reason": "Simulated", "message": "",
         "lastHeartbeatTime": Timestamp::now().to_string(), "lastTransitionTime": Timestamp::now().to_string(),
     }]}});
     nodes.patch_status(NODE, &PatchParams::default(), &Patch::Merge(&ready)).await?;
+
     let leases: Api<Lease> = Api::namespaced(client.clone(), LEASES);
     let lease: Lease = serde_json::from_value(lease())?;
     leases.create(&PostParams::default(), &lease).await.context("cannot create the node's Lease")?;
@@ -40,6 +42,7 @@ pub async fn register(client: &Client) -> Result<()> {
             let _ = leases.patch(NODE, &PatchParams::default(), &Patch::Merge(&self::lease())).await;
         }
     });
+
     Ok(())
 }
 

@@ -129,6 +129,7 @@ pub async fn set_init_terminated(
         "exitCode": exit_code, "reason": reason, "message": message, "containerID": id,
         "startedAt": now(), "finishedAt": now(),
     }});
+
     let status = json!({
         "phase": "Pending",
         "initContainerStatuses": [pod.init_status(id, 0, &terminated)],

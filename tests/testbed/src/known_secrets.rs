@@ -22,6 +22,7 @@ impl KnownSecrets {
         if !self.all.insert(end.to_owned()) {
             return;
         }
+
         self.count += 1;
         for offset in 0..3 {
             let whole = &end.as_bytes()[offset..];

@@ -25,15 +25,18 @@ pub async fn start(client: &Client, node: &str, ip: Ipv4Addr, logs: Logs) -> Res
         "daemonEndpoints": {"kubeletEndpoint": {"Port": listener.local_addr()?.port()}},
     }});
     Api::<Node>::all(client.clone()).patch_status(node, &PatchParams::default(), &Patch::Merge(status)).await?;
+
     // By default, the API server does not verify a kubelet.
     let pair = rcgen::generate_simple_self_signed([node.to_owned()])?;
     let key = PrivateKeyDer::Pkcs8(pair.signing_key.serialize_der().into());
+
     let builder = rustls::ServerConfig::builder_with_provider(crate::tls_provider().into());
     let config = builder
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(vec![pair.cert.into()], key)?;
     let tls = TlsAcceptor::from(Arc::new(config));
+
     Ok(tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             tokio::spawn(serve(stream, tls.clone(), Arc::clone(&logs)));
@@ -50,11 +53,13 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, logs: Logs) -> Result<()> {
             Ok(log) => ("200 OK", log),
             Err(error) => ("400 Bad Request", format!("{error:#}")),
         };
+
         let response =
             format!("HTTP/1.1 {status}\r\ncontent-type: text/plain\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         lines.get_mut().write_all(response.as_bytes()).await?;
         lines.get_mut().flush().await?;
     }
+
     Ok(())
 }
 
@@ -68,6 +73,7 @@ fn tail(target: &str, logs: &Logs) -> Result<String> {
     let ["", "containerLogs", namespace, pod, container] = path.split('/').collect::<Vec<_>>()[..] else {
         bail!("the testbed serves only logs");
     };
+
     let log = logs(namespace, pod, container)?;
     let lines: Vec<&str> = log.split_inclusive('\n').collect();
     Ok(lines[lines.len().saturating_sub(count)..].concat())

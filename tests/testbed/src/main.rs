@@ -88,6 +88,7 @@ fn main() -> ExitCode {
     if hidden {
         testbed::enter();
     }
+
     match run(Cli::parse().command) {
         Ok(code) => code,
         Err(error) => {
@@ -108,6 +109,7 @@ fn run(command: Command) -> Result<ExitCode> {
             if print {
                 programs.iter().for_each(|program| println!("{}", program.display()));
             }
+
             Ok(ExitCode::SUCCESS)
         }
         Command::Up(cluster) => {
@@ -133,11 +135,13 @@ impl ClusterArgs {
             let inside = format!("/app/{}", path.file_name().unwrap_or_default().display());
             builder = builder.image(name, Image::new(path).at(&inside).env("PATH", PATH));
         }
+
         for (variable, name, inside) in IMAGES {
             let Some(path) = std::env::var_os(variable) else { continue };
             let path = std::path::absolute(path).with_context(|| variable.to_owned())?;
             builder = builder.image(name, Image::new(path).at(inside).env("PATH", PATH));
         }
+
         Ok(builder)
     }
 }
@@ -147,6 +151,7 @@ async fn up(cluster: &ClusterArgs) -> Result<ExitCode> {
     let pid = testbed::host_pid()?;
     let exports = write_environment(&bed)?;
     let stopped = stop_signal()?;
+
     println!("{exports}");
     println!("# These variables only work in the private network. To enter it from another terminal, run one of:");
     println!("#   testbed exec --pid {pid} -- bash");
@@ -160,6 +165,7 @@ async fn up(cluster: &ClusterArgs) -> Result<ExitCode> {
 async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitCode> {
     let (bed, _) = start(cluster).await?;
     write_environment(&bed)?;
+
     let stopped = stop_signal()?;
     let mut child = tokio::process::Command::new("sh")
         .args(["-c", IN_ENVIRONMENT, "sh"])
@@ -167,6 +173,7 @@ async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitC
         .kill_on_drop(true)
         .spawn()
         .context("cannot start sh")?;
+
     let status = tokio::select! {
         status = child.wait() => status?,
         () = stopped => {
@@ -177,6 +184,7 @@ async fn run_in_new(cluster: &ClusterArgs, command: &[OsString]) -> Result<ExitC
             child.wait().await?
         }
     };
+
     // The servers die with the namespaces, which is faster than stopping them in order.
     let code = status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1);
     Ok(ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)))
@@ -188,12 +196,15 @@ fn write_environment(bed: &Testbed) -> Result<String> {
     let tools = root.join("bin");
     fs::create_dir_all(&tools)?;
     bed.write_kubectl(&tools)?;
+
     let mut variables = bed.variables()?;
     variables.push(("KUBECACHEDIR".to_owned(), bed.directory().join("kubectl").display().to_string()));
+
     let program = std::env::current_exe()?;
     let here = std::env::current_dir()?;
     let program = program.strip_prefix(here).unwrap_or(&program).display();
     variables.push(("TESTBED_EXEC".to_owned(), format!("{program} exec --pid {} --", testbed::host_pid()?)));
+
     let mut exports: String = variables.iter().map(|(name, value)| format!("export {name}='{value}'\n")).collect();
     let vault = bed.vault()?.program().parent().unwrap_or(Path::new("/")).display();
     exports.push_str(&format!("export PATH='{}:{vault}':\"$PATH\"\n", tools.display()));
@@ -230,6 +241,7 @@ fn exec(pid: Option<u32>, command: &[OsString]) -> Result<ExitCode> {
         (None, []) => bail!("no testbed is running: start one with `testbed up` in another terminal"),
         (None, _) => bail!("several testbeds are running: use --pid with one of {running:?}"),
     };
+
     let join = testbed::join_command(pid);
     let [program, arguments @ ..] = join.as_slice() else { bail!("no command") };
     let error = std::process::Command::new(program)

@@ -128,6 +128,7 @@ impl PodNetwork {
     /// Creates the namespace and the link, with new names.
     pub(crate) async fn create(ip: Ipv4Addr, with_ipv6: bool) -> Result<Self> {
         static NUMBER: AtomicU32 = AtomicU32::new(1);
+
         let number = format!("{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let network = Self {
             namespace: format!("pod{number}"),
@@ -135,6 +136,7 @@ impl PodNetwork {
             ip,
             ipv6: with_ipv6.then(|| ipv6_of(ip)),
         };
+
         let (namespace, link) = (&network.namespace, &network.link);
         run("ip", &["netns", "add", namespace]).await?;
         run_batch(
@@ -145,6 +147,7 @@ impl PodNetwork {
             ),
         )
         .await?;
+
         let mut batch = format!(
             "link set lo up\n\
              addr add {ip}/{PREFIX_LENGTH} dev eth0\n\
@@ -155,6 +158,7 @@ impl PodNetwork {
             // Skips the duplicate detection, which would take a second.
             batch.push_str(&format!("addr add {ipv6}/64 dev eth0 nodad\nroute add default via {BRIDGE_IPV6}\n"));
         }
+
         run_batch(&["-n", namespace], &batch).await?;
         Ok(network)
     }
@@ -193,6 +197,7 @@ impl PodNetwork {
             Some(IpAddr::V6(peer)) => format!("ip6 {side} {peer} "),
             None => String::new(),
         };
+
         let rules = format!(
             "add table inet cut\n\
              add chain inet cut {hook} {{ type filter hook {hook} priority 0; }}\n\
@@ -212,6 +217,7 @@ impl PodNetwork {
             rules.push_str(&format!("add rule inet cut input ip saddr {peer} drop\n"));
             rules.push_str(&format!("add rule inet cut output ip daddr {peer} drop\n"));
         }
+
         run_nft(Some(&self.namespace), &rules).await
     }
 
@@ -251,12 +257,14 @@ async fn feed(program: &str, arguments: &[&str], input: &str) -> Result<()> {
         // Fails if the program has exited; its exit code and message give the reason.
         let _ = stdin.write_all(input.as_bytes()).await;
     }
+
     let output = child.wait_with_output().await?;
     check(program, arguments, input, &output)
 }
 
 fn run_batch_blocking(batch: &str) -> Result<()> {
     use std::io::Write as _;
+
     let mut child = std::process::Command::new("ip")
         .args(["-batch", "-"])
         // Keeps Ctrl-C from the terminal away; the program gets it through the pipe.
@@ -268,6 +276,7 @@ fn run_batch_blocking(batch: &str) -> Result<()> {
     if let Some(mut stdin) = child.stdin.take() {
         let _ = stdin.write_all(batch.as_bytes());
     }
+
     check("ip", &["-batch"], batch, &child.wait_with_output()?)
 }
 

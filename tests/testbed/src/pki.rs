@@ -22,6 +22,7 @@ impl Authority {
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+
         let issuer = CertifiedIssuer::self_signed(parameters, new_key()?)
             .with_context(|| format!("cannot create the CA {name}"))?;
         Ok(Self(issuer))

@@ -35,6 +35,7 @@ impl Server {
             .append(true)
             .open(&log)
             .with_context(|| format!("cannot open {}", log.display()))?;
+
         let child = Command::new(program)
             .args(arguments)
             .env("HOME", directory)
@@ -82,12 +83,14 @@ impl Server {
                 Ok(()) => return Ok(()),
                 Err(error) => error,
             };
+
             if let Some(status) = self.child.try_wait()? {
                 bail!("{} exited ({status}) before {what}:\n{}", self.name, tail(&self.log));
             }
             if Instant::now() >= deadline {
                 bail!("{}: no {what} after {limit:?}: {error:#}\n{}", self.name, tail(&self.log));
             }
+
             tokio::time::sleep(POLL).await;
         }
     }
@@ -120,6 +123,7 @@ where
         if Instant::now() >= deadline {
             bail!("no {what} after {limit:?}");
         }
+
         tokio::time::sleep(POLL).await;
     }
 }

@@ -151,13 +151,17 @@ impl Runner {
             let servers = pool.started(place.instance)?;
             let begin = Instant::now();
             RUNNING.set(Some(marks));
+
             let result = RUNTIME.block_on(case(servers));
             eprintln!("{printed_name}: {:.1} s", begin.elapsed().as_secs_f64());
+
             if NEEDS_NEWER.take() {
                 println!("NEEDS A NEWER KUBERNETES: {} {printed_name}", suite_name().unwrap_or_default());
             }
+
             result
         };
+
         self.trials.push(Trial::test(name, || run().map_err(|error| Failed::from(format!("{error:#}")))));
     }
 
@@ -191,6 +195,7 @@ impl Runner {
                 println!("no case matches {filter}");
             }
         }
+
         // A thread for each case, so that a case that waits for its pool does not delay those of other pools.
         self.arguments.test_threads.get_or_insert(self.trials.len().max(1));
         libtest_mimic::run(&self.arguments, self.trials).exit_code()
@@ -233,6 +238,7 @@ mod tests {
                 Ok(())
             });
         }
+
         assert_eq!(runner.run(), ExitCode::SUCCESS);
         assert_eq!(*ran.lock(), ["b1", "a", "b2"]);
     }

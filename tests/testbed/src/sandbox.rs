@@ -51,6 +51,7 @@ pub fn enter() {
     if first == agent::CONTAINER_ARG {
         agent::become_container();
     }
+
     if first == INIT_ARG {
         std::process::exit(report(init::run()));
     }
@@ -85,15 +86,18 @@ pub fn find_running() -> Result<Vec<u32>> {
         let Ok(pid) = entry?.file_name().to_string_lossy().parse::<u32>() else {
             continue;
         };
+
         // Skips processes that have just ended or belong to other users.
         let Ok(arguments) = fs::read(format!("/proc/{pid}/cmdline")) else {
             continue;
         };
+
         let is_init = arguments.split(|byte| *byte == 0).nth(1) == Some(INIT_ARG.as_bytes());
         if is_init && Path::new(&format!("/proc/{pid}/root{ROOT}/env")).exists() {
             found.push(pid);
         }
     }
+
     found.sort_unstable();
     Ok(found)
 }
@@ -117,9 +121,11 @@ fn report(result: Result<i32>) -> i32 {
 fn run_inside() -> Result<i32> {
     let namespaces = choose_namespaces()?;
     let servers = servers::locate()?;
+
     let (reader, writer) = std::io::pipe().context("cannot create a pipe")?;
     // The init inherits only the reading end, so that the pipe closes if this process dies.
     fcntl_setfd(&reader, FdFlags::empty()).context("cannot pass the pipe to the sandbox")?;
+
     let mut command = Command::new("setpriv");
     command
         .args(["--pdeathsig", "KILL", "unshare"])
@@ -130,6 +136,7 @@ fn run_inside() -> Result<i32> {
         .arg(reader.as_raw_fd().to_string())
         .args(env::args_os().skip(1))
         .env(SERVERS_ENV, serde_json::to_string(&servers)?);
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let code = runtime.block_on(supervise(command, writer));
     drop(reader);
@@ -141,6 +148,7 @@ async fn supervise(command: Command, mut writer: PipeWriter) -> Result<i32> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;
+
     let mut child = tokio::process::Command::from(command)
         .spawn()
         .context("cannot start setpriv (Debian, Ubuntu: apt install util-linux)")?;
@@ -158,6 +166,7 @@ async fn supervise(command: Command, mut writer: PipeWriter) -> Result<i32> {
             _ = terminate.recv() => SignalKind::terminate(),
             _ = hangup.recv() => SignalKind::hangup(),
         };
+
         // Fails if the sandbox is ending; its status follows.
         let _ = writeln!(writer, "{}", signal.as_raw_value());
     }
@@ -173,6 +182,7 @@ fn choose_namespaces() -> Result<Vec<OsString>> {
     if rustix::process::geteuid().is_root() && probe(&[])?.status.success() {
         return Ok(Vec::new());
     }
+
     let read = |setting: &str| fs::read_to_string(Path::new("/proc/sys").join(setting.replace('.', "/"))).ok();
     bail!(namespace_error(&String::from_utf8_lossy(&rootless.stderr), read))
 }
@@ -184,6 +194,7 @@ fn namespace_error(stderr: &str, read: impl Fn(&str) -> Option<String>) -> Strin
         Some((setting, value, allows)) => format!("{setting} is {value}; run `sudo sysctl -w {setting}={allows}`"),
         None => "run as root, or start the container with --privileged".to_owned(),
     };
+
     let cause = stderr.split_whitespace().collect::<Vec<_>>().join(" ");
     format!("this machine does not allow unprivileged user namespaces ({cause}): {remedy}")
 }
@@ -209,6 +220,7 @@ pub(crate) fn claim_directory() -> Result<(u8, PathBuf)> {
             }
         }
     }
+
     bail!("255 testbeds were started in one process: start fewer, or in processes of their own")
 }
 

@@ -131,20 +131,24 @@ impl Builder {
         if !self.errors.is_empty() {
             return Err(self.errors.remove(0));
         }
+
         // Fails if the program has already chosen a provider.
         let _ = crate::tls_provider().install_default();
         let servers = sandbox::servers()?;
         let (number, directory) = sandbox::claim_directory()?;
         let ip = network::server_ip(number);
         network::add_address(ip).await?;
+
         if self.ipv6 {
             network::add_ipv6().await?;
         }
+
         let folder = |name: &str| -> Result<PathBuf> {
             let path = directory.join(name);
             fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
             Ok(path)
         };
+
         let (plane_folder, vault_folder, kubelets) = (folder("control-plane")?, folder("vault")?, folder("nodes")?);
         let vault = async {
             let Some(options) = &self.vault else {
@@ -152,15 +156,18 @@ impl Builder {
             };
             Vault::start(&servers.vault, options, vault_folder, ip).await.map(Some)
         };
+
         let options = self.control_plane.clone();
         let plane = ControlPlane::start(servers.clone(), options, plane_folder, ip);
         let (control_plane, vault) = tokio::try_join!(plane, vault)?;
         let client = control_plane.client(&control_plane.kubeconfig()).await?;
+
         let kubelet_minor = control_plane.minor_version().max(self.oldest_kubelet);
         let mut testbed = Testbed { control_plane, vault, nodes: Vec::new(), kubelet_minor, client, directory };
         for index in 0..self.nodes {
             testbed.start_node(&self, number, index, &kubelets).await?;
         }
+
         Ok(testbed)
     }
 }
@@ -248,12 +255,14 @@ impl Testbed {
         if let Some(vault) = &self.vault {
             variables.push(("VAULT_ADDR".to_owned(), vault.address().to_owned()));
             variables.push(("VAULT_TOKEN".to_owned(), crate::vault::ROOT_TOKEN.to_owned()));
+
             if let Some(ca) = vault.ca() {
                 let path = self.directory.join("vault-ca.crt");
                 fs::write(&path, ca).with_context(|| format!("cannot write {}", path.display()))?;
                 variables.push(("VAULT_CACERT".to_owned(), path.display().to_string()));
             }
         }
+
         Ok(variables)
     }
 
@@ -261,6 +270,7 @@ impl Testbed {
         for node in &self.nodes {
             node.stop();
         }
+
         let vault = async {
             if let Some(vault) = &self.vault {
                 vault.stop().await;
@@ -273,8 +283,10 @@ impl Testbed {
         let node = format!("node-{}", index + 1);
         let node_ip = network::node_ip(number, index);
         network::add_address(node_ip).await?;
+
         let directory = kubelets.join(&node).join("kubelet");
         fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+
         // A separate user, so that the node's requests can be distinguished in the audit log.
         let kubeconfig = self.control_plane.kubeconfig_for(&format!("system:node:{node}"))?;
         let agent = NodeAgent::start(AgentOptions {
@@ -291,6 +303,7 @@ impl Testbed {
             names: builder.names.clone(),
         })
         .await?;
+
         self.nodes.push(agent);
         Ok(())
     }

@@ -88,8 +88,10 @@ impl Vault {
     ) -> Result<Self> {
         let authority = options.tls.then(|| Authority::new("testbed-vault")).transpose()?;
         write_config(options, authority.as_ref(), &directory, ip)?;
+
         let scheme = if options.tls { "https" } else { "http" };
         let address = format!("{scheme}://{ip}:{VAULT_PORT}");
+
         let next_authority = Authority::new("testbed-vault-next")?;
         let cas = authority.as_ref().map(|authority| authority.pem() + &next_authority.pem());
         let mut vault = Self {
@@ -103,6 +105,7 @@ impl Vault {
             directory,
         };
         vault.spawn().await?;
+
         let mut created = typed(sys::start_initialization(&vault.client, 1, 1, None)).await?;
         vault.unseal_key = created.keys.remove(0);
         vault.unseal().await?;
@@ -171,8 +174,10 @@ impl Vault {
     pub async fn unseal(&self) -> Result<()> {
         let status = typed(sys::unseal(&self.client, Some(self.unseal_key.clone()), None, None)).await?;
         ensure!(!status.sealed, "Vault is still sealed: {status:?}");
+
         let mut process = self.process.lock().await;
         let process = process.as_mut().context("Vault is stopped")?;
+
         // Not the typed request: OpenBao's answer lacks some of Vault's fields.
         let is_active = || async { self.call(Method::GET, "sys/health", None, None).await.map(drop) };
         process.wait_until("active node", START_LIMIT, is_active).await
@@ -218,6 +223,7 @@ impl Vault {
     async fn spawn(&self) -> Result<()> {
         let mut slot = self.process.lock().await;
         ensure!(slot.is_none(), "Vault is already running");
+
         let arguments = ["server".to_owned(), format!("-config={}", self.directory.join("vault.json").display())];
         let process = slot.insert(Server::spawn("vault", &self.program, &arguments, &self.directory)?);
         process
@@ -244,17 +250,21 @@ fn write_config(options: &VaultOptions, authority: Option<&Authority>, directory
         let (certificate, key) = write_certificate(authority, directory, ip)?;
         listener["tls_cert_file"] = json!(certificate);
         listener["tls_key_file"] = json!(key);
+
         let client_cas = directory.join("vault-clients.crt");
         fs::write(&client_cas, authority.pem())?;
+
         let mut other = listener.clone();
         other["address"] = json!(format!("{ip}:{STRICT_PORT}"));
         other["tls_require_and_verify_client_cert"] = json!(true);
         other["tls_client_ca_file"] = json!(client_cas);
+
         let plain = json!({"address": format!("{ip}:{PLAIN_PORT}"), "tls_disable": true});
         more = vec![json!({"tcp": other}), json!({"tcp": plain})];
     } else {
         listener["tls_disable"] = json!(true);
     }
+
     let storage =
         if options.lasting { json!({"file": {"path": directory.join("vault-data")}}) } else { json!({"inmem": {}}) };
     let listeners: Vec<Value> = [json!({"tcp": listener})].into_iter().chain(more).collect();
@@ -264,6 +274,7 @@ fn write_config(options: &VaultOptions, authority: Option<&Authority>, directory
         "disable_mlock": true,
         "log_level": "info",
     });
+
     let path = directory.join("vault.json");
     fs::write(&path, config.to_string()).with_context(|| format!("cannot write {}", path.display()))
 }

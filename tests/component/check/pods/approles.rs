@@ -66,6 +66,7 @@ pub(super) async fn check_warns_if_the_policy_changes_approles(suite: &Suite) ->
         let warned = printed.findings("warning")?.join("\n").contains("lets the controller change AppRoles");
         ensure!(printed.code == Some(0) && warned == warns, "{path}: {}", printed.text);
     }
+
     Ok(())
 }
 
@@ -73,10 +74,12 @@ pub(super) async fn check_finds_a_missing_pki_role(suite: &Suite) -> Result<()> 
     let (vault, mount) = (suite.vault()?, suite.name("pki"));
     vault.write(&format!("sys/mounts/{mount}"), &json!({"type": "pki"})).await?;
     vault.write(&format!("{mount}/root/generate/internal"), &json!({"common_name": "ca", "key_type": "ec"})).await?;
+
     let (checked, write_policy) = with_policy(suite, &namespace(suite, "pki").await?).await?;
     write_policy(&format!("path \"{mount}/issue/metrics\" {{ capabilities = [\"update\"] }}")).await?;
     checked.add_section(&format!("prometheus: {{tls: {{vaultCertBackend: {mount}, vaultCertRole: metrics}}}}\n"))?;
     found(&checked.run().await?, 1, "error", &["has no role \"metrics\"", "prometheus.tls.vaultCertRole"])?;
+
     let any = json!({"allow_any_name": true, "require_cn": false, "ttl": "1h"});
     vault.write(&format!("{mount}/roles/metrics"), &any).await?;
     found(&checked.run().await?, 0, "ok", &["certificates of prometheus.tls"])?;
@@ -93,6 +96,7 @@ pub(super) async fn check_reads_bindings_without_any_server(_: &Suite) -> Result
         command.current_dir(directory.path()).env("HOME", "/nowhere").args(["check", "-o", "json"]).args(flags);
         Printed::of(command.output().await?)
     };
+
     let file = ["--bindings", "teams.yaml"];
     found(&check("", &file).await?, 0, "ok", &["bindings: 1"])?;
     found(&check(", serviceAcounts: [a]", &["--bindings=."]).await?, 2, "error", &["teams.yaml:2", "serviceAcounts"])?;

@@ -30,16 +30,20 @@ pub(super) async fn check_and_explain_show_a_refused_config_map(suite: &Suite) -
     // This pod does not mount the ConfigMap, so the refusal does not stop it.
     Pod::pending(suite, &namespace, "other").await?;
     found(&checked.run().await?, 0, "warning", &["kubernetes-ca", "quota: none"])?;
+
     let container = |name: &str| json!({"name": name, "image": "simulated"});
     let spec = json!({"/spec": {
         "automountServiceAccountToken": false, "initContainers": [container("init")], "containers": [container("app")],
         "volumes": [{"name": "identity", "projected": {"sources": [{"configMap": {"name": "kubernetes-ca"}}]}}],
     }});
+
     suite.vault()?.create_approle("approle", "odd", &["default"]).await?;
     custom_pod(suite, &namespace, "mounts", &spec, &json!({"phase": "Pending"})).await?;
     found(&checked.run().await?, 1, "error", &["kubernetes-ca", "quota: none"])?;
+
     let controller = Controller::start(suite, &namespace).await?;
     explained(&controller, &format!("{namespace}/mounts"), "caConfigMapNotWritten", 1, &["quota: none"]).await?;
+
     let other = controller.run(&["explain", "pod/other", "-n", &namespace, "-o", "json"]).await?;
     ensure!(other.code == Some(0) && other.json()?["facts"].to_string().contains("quota: none"), "{}", other.text);
     Ok(())
@@ -53,6 +57,7 @@ pub(super) async fn check_warns_of_a_config_map_without_vault(suite: &Suite) -> 
     suite.apply(config_map(json!({"ca.crt": "a"}))).await?;
     found(&checked.run().await?, 0, "warning", &["has no key vault.json", &namespace])?;
     suite.apply(config_map(json!({"ca.crt": "a", "vault.json": "{}"}))).await?;
+
     let printed = checked.run().await?;
     ensure!(!printed.text.contains("vault.json"), "{}", printed.text);
     Ok(())
@@ -63,6 +68,7 @@ pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> R
     if !suite.bed.kubectl(&["get", "--raw=/apis/admissionregistration.k8s.io/v1"]).await?.contains("AdmissionPolicy") {
         return Ok(());
     }
+
     let namespace = namespace(suite, "no-events").await?;
     let object = |kind: &str, spec: Value| json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": namespace}, "spec": spec});
     let rule = json!({"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["events"]});
@@ -71,6 +77,7 @@ pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> R
         "matchConstraints": {"resourceRules": [rule], "namespaceSelector": only_here},
         "validations": [{"expression": "false", "message": "no Events here"}],
     });
+
     let binding = json!({"policyName": namespace, "validationActions": ["Deny"]});
     suite
         .apply(json!([
@@ -78,6 +85,7 @@ pub(super) async fn check_shows_a_policy_that_refuses_events(suite: &Suite) -> R
             object("ValidatingAdmissionPolicyBinding", binding)
         ]))
         .await?;
+
     let checked = Checked::watching(suite, &namespace).await?;
     let refused =
         || async { Ok(found(&checked.run().await?, 0, "warning", &["get no Events", "no Events here"]).ok()) };
@@ -100,9 +108,11 @@ pub(super) async fn check_verifies_a_real_token(suite: &Suite) -> Result<()> {
     config["clusters"][0]["cluster"] = read(proxy.kubeconfig())?["clusters"][0]["cluster"].take();
     std::fs::write(&checked.kubeconfig, config.to_string())?;
     found(&checked.run().await?, 1, "warning", &["pods cannot authenticate", "rbac.tokenReview"])?;
+
     let account = format!("--serviceaccount={namespace}:limited");
     let binding = ["create", "clusterrolebinding", &namespace, "--clusterrole=system:auth-delegator", &account];
     suite.bed.kubectl(&binding).await?;
+
     let reviewed = || async { Ok(found(&checked.run().await?, 1, "ok", &["a TokenReview verifies"]).ok()) };
     poll_until("a TokenReview", LIMIT, reviewed).await
 }
@@ -111,19 +121,23 @@ pub(super) async fn check_and_explain_name_keep_without_calls(suite: &Suite) -> 
     let (namespace, controller) = Controller::in_new_namespace(suite, "no-calls").await?;
     // The service account exists once a first pod could be created.
     Pod::pending(suite, &namespace, "first").await?;
+
     let env = json!([{"name": "VAULT_ROLE_ID", "value": "x"}]);
     let keep = json!({"name": "keep", "image": "i", "args": ["keep"], "env": env, "restartPolicy": "Always"});
     let containers = json!([{"name": "init", "image": "i"}, keep]);
     let change =
         json!({"/spec/initContainers": containers, "/metadata/annotations": annotations("deleted-role", "init")});
     custom_pod(suite, &namespace, "web", &change, &json!({"phase": "Running"})).await?;
+
     let name = format!("{namespace}/web");
     explained(&controller, &name, "delivered", 0, &["got its first token", "accepts no calls"]).await?;
+
     let checked = Checked::watching(suite, &namespace).await?;
     let printed = checked.run_with(&["--all-pods"]).await?;
     found(&printed, 0, "warning", &["keep sidecar cannot replace", &name, "calls.enabled=true"])?;
     found(&printed, 0, "warning", &["\"deleted-role\"", &name, "does not exist"])?;
     checked.add_section("calls: {address: ':45680'}\n")?;
+
     let printed = checked.run_with(&["--all-pods"]).await?;
     ensure!(printed.code == Some(0) && !printed.text.contains("keep sidecar"), "{}", printed.text);
     Ok(())

@@ -56,13 +56,17 @@ async fn database_client_survives_faults(cluster: Arc<Cluster>) -> Result<()> {
     let (cluster, postgres) = tokio::try_join!(cluster.with_own_vault(), Postgres::start())?;
     let replicas = Replicas::up(&cluster, Plan { calls: true, ..Plan::new("database") }).await?;
     let setup = &replicas.setup;
+
     postgres.mount(&cluster.vault, "database", TTL, LEASE_MAX_TTL).await?;
     allow(setup, &[("read", "database/creds/app")]).await?;
+
     let role = json!({"token_period": 0, "token_ttl": TTL, "token_max_ttl": TOKEN_MAX_TTL});
     cluster.vault.write("auth/approle/role/database", &role).await?;
     replicas.settled(3).await?;
+
     let pod = SecretPod::new(setup, "web", "db.json=database/creds/app format=json")?.create_with_keep().await?;
     pod.running().await?;
+
     let first_token = setup.logins().await?;
 
     let (start, file) = (Instant::now(), pod.path("secrets/db.json")?);
@@ -103,6 +107,7 @@ async fn inject_faults(replicas: &Replicas, start: Instant, seconds: u64) -> Res
     for (at, fault) in all.take_while(|(at, _)| at + SEALED < seconds) {
         sleep_until(start + Duration::from_secs(at)).await;
         eprintln!("database: {fault:?} after {:.0?}", start.elapsed());
+
         match fault {
             Fault::KillKeep => cluster.kill(replicas.setup.name, "web", KEEP).await?,
             Fault::KillLeader => replicas.signal(&replicas.settled(3).await?, Signal::KILL)?,
@@ -113,8 +118,10 @@ async fn inject_faults(replicas: &Replicas, start: Instant, seconds: u64) -> Res
                 vault.unseal().await?;
             }
         }
+
         count += 1;
     }
+
     Ok(count)
 }
 

@@ -80,9 +80,11 @@ async fn write_secrets(setup: &Setup) -> Result<()> {
     for path in ["bad/db", "bad/one", "bad/two", "other/db"] {
         vault.write_secret(path, &secret).await?;
     }
+
     vault.delete("secret/data/bad/one").await?;
     vault.write("secret/destroy/bad/two", &json!({"versions": [1]})).await?;
     vault.write_secret("bad/keys", &json!({"fine": CANARY, "../x": CANARY})).await?;
+
     let odd = json!({
         "quote": format!("{CANARY}'\nOTHER='injected"), "nul": format!("{CANARY}\0"), "crlf": format!("{CANARY}\r\n."),
         "empty": "", "long": CANARY.repeat(6000),
@@ -100,6 +102,7 @@ async fn fails(pod: SecretPod<'_>, words: &[&str]) -> Result<()> {
     let cause = message.strip_prefix("attempt=").and_then(|rest| rest.split_once("\nsecret: "));
     let (_, cause) = cause.with_context(|| format!("{name}: the message has another form: {message}"))?;
     ensure!(words.iter().all(|word| cause.contains(word)), "{name}: expected {words:?} in: {cause}");
+
     let printed = pod.log(INIT).await? + &message;
     ensure!(!printed.contains(CANARY), "{name} printed a value: {printed:.2000}");
     Ok(())
@@ -107,12 +110,16 @@ async fn fails(pod: SecretPod<'_>, words: &[&str]) -> Result<()> {
 
 async fn a_full_volume_is_named(setup: &Setup, mut pod: SecretPod<'_>) -> Result<()> {
     const PATH: &str = "/var/lib/small-volume";
+
     let node = setup.cluster.bed()?.nodes().first().context("no node")?;
     node.mount_disk(PATH, 32 * 1024)?;
+
     let spec = &mut pod.object["spec"];
     spec["volumes"].as_array_mut().context("no volumes")?.push(json!({"name": "small", "hostPath": {"path": PATH}}));
+
     let mut mounts = spec["initContainers"][0]["volumeMounts"].as_array_mut().context("no mounts")?.iter_mut();
     mounts.find(|mount| mount["name"] == "secrets").context("no mount")?["name"] = json!("small");
+
     let message = pod.without_restarts().create().await?.failed(4).await?;
     let is_named = message.contains("/vault/secrets") && message.contains("full");
     ensure!(message.starts_with("attempt=") && is_named, "{message}");
@@ -129,11 +136,14 @@ async fn no_push_counts_as_refused(setup: &Setup) -> Result<()> {
         let refusals = ["PushRefused", "SecretIdNotDelivered", "SecretIdDeliveredAgain"];
         ensure!(!reasons.iter().any(|reason| refusals.contains(&reason.as_str())), "{name} has the Events {reasons:?}");
     }
+
     let metrics = setup.controller.metrics(&setup.cluster).await?;
     let mut revoked = metrics.lines().filter(|line| line.starts_with("kubernetesvault_secret_ids_neutralised_total"));
     ensure!(revoked.all(|line| line.ends_with(" 0")), "the controller revoked a secret_id:\n{metrics}");
+
     let failures = sample(&metrics, "kubernetesvault_server_secret_push_failures_total{approle=\"bad\"}");
     ensure!(failures.unwrap_or(0) == 0, "pushes count as failed:\n{metrics}");
+
     let (code, explained) = run(setup, &["explain", "pod", "bad/denied"]).await?;
     ensure!(code == 1 && explained.to_string().contains("secret/other/db"), "exit code {code}: {explained:#}");
     Ok(())

@@ -43,6 +43,7 @@ async fn main_job_delivers_kv_secrets(cluster: Arc<Cluster>) -> Result<()> {
     let setup = Setup::up(&cluster, Plan::new("kv")).await?;
     let large = "0123456789abcdef".repeat(1 << 16);
     write_secrets(&setup, &large).await?;
+
     let pod = SecretPod::new(&setup, "forms", FILES)?
         .variable("PASSWORD", "secret/kv/db#password")
         .variable("TEXT", "secret/kv/odd#variable")
@@ -50,6 +51,7 @@ async fn main_job_delivers_kv_secrets(cluster: Arc<Cluster>) -> Result<()> {
         .variable("DECODED", "teams/kv1/db#base64 decode=base64");
     let pod = pod.create().await?;
     ensure!(pod.running().await?["restartCount"] == 0, "the init container failed at first");
+
     let files: [(&str, &[u8]); 13] = [
         ("password", b"second-password"),
         ("with-data", b"second-password"),
@@ -65,10 +67,12 @@ async fn main_job_delivers_kv_secrets(cluster: Arc<Cluster>) -> Result<()> {
         ("v1-data", b"below-data"),
         ("v1-all/password", b"v1-password"),
     ];
+
     for (name, expected) in files {
         let found = pod.file(name).await?;
         ensure!(found == expected, "{name} is {:.100}", String::from_utf8_lossy(&found));
     }
+
     for (name, expected) in [
         ("db.json", json!({"user": "shop", "password": "second-password"})),
         ("v1.json", json!({"password": "v1-password", "base64": "ZGVjb2RlZA==", "data": {"a": 1}})),
@@ -77,8 +81,10 @@ async fn main_job_delivers_kv_secrets(cluster: Arc<Cluster>) -> Result<()> {
         let found: Value = serde_json::from_slice(&pod.file(name).await?).with_context(|| name)?;
         ensure!(found == expected, "{name} is {found}");
     }
+
     let modes = pod.exec(&["stat", "-L", "-c", "%a", "/vault/secrets/password", "/vault/secrets/pinned"]).await?;
     ensure!(modes == b"444\n440\n", "the modes are {}", String::from_utf8_lossy(&modes));
+
     has_variables(&pod).await?;
     let log = pod.log(INIT).await?;
     ensure!(!log.contains("-password") && !log.contains("пароль"), "the log has a value:\n{log}");
@@ -91,15 +97,18 @@ async fn write_secrets(setup: &Setup, large: &str) -> Result<()> {
     for password in ["first-password", "second-password"] {
         vault.write_secret("kv/db", &json!({"user": "shop", "password": password})).await?;
     }
+
     let odd = json!({
         "text": ANY_TEXT, "variable": VARIABLE_TEXT, "empty": "", "base64": "AP/+Cg==",
         "number": 5432, "boolean": true, "object": {"list": [1, "two"]},
     });
+
     vault.write_secret("kv/odd", &odd).await?;
     vault.write_secret("kv/large", &json!({"value": large})).await?;
     vault.write("secret/data/kv/with%20space", &json!({"data": {"a#b": "percent"}})).await?;
     // In version 1, `data` is an ordinary name, in a path and as a key. The mount's path has two parts.
     vault.write("sys/mounts/teams/kv1", &json!({"type": "kv"})).await?;
+
     let v1 = json!({"password": "v1-password", "base64": "ZGVjb2RlZA==", "data": {"a": 1}});
     vault.write("teams/kv1/db", &v1).await?;
     vault.write("teams/kv1/data/db", &json!({"password": "below-data"})).await?;
@@ -113,13 +122,16 @@ async fn has_variables(pod: &SecretPod<'_>) -> Result<()> {
     for (name, expected) in variables {
         let mut shell = tokio::process::Command::new("/bin/sh");
         shell.env_clear().args(["-c", &format!(". \"$0\" && printf %s \"${name}\"")]).arg(pod.path("env/app.env")?);
+
         let sourced = shell.output().await?;
         ensure!(sourced.stdout == expected.as_bytes(), "{name} in a shell: {sourced:?}");
+
         if pod.has_file_key_ref() {
             let found = pod.printenv(name).await?;
             ensure!(found == expected, "{name} is {found:?}");
         }
     }
+
     Ok(())
 }
 
@@ -129,6 +141,7 @@ async fn discarded_token_leaves_nothing(setup: &Setup) -> Result<()> {
     let pod = pod.env("DISCARD_TOKEN", "true").create().await?;
     pod.running().await?;
     ensure!(pod.file("password").await? == b"second-password");
+
     let files = pod.files_in("credentials")?;
     ensure!(files.is_empty(), "the volume for the token has {files:?}");
     ensure!(before.len() == 1 && setup.logins().await? == before, "the token is still valid");
@@ -144,10 +157,12 @@ async fn main_job_reads_from_a_vault_namespace(cluster: Arc<Cluster>) -> Result<
     vault.write("team/sys/mounts/secret", &json!({"type": "kv"})).await?;
     vault.write("team/secret/spaces/greeting", &json!({"message": "hello team"})).await?;
     allow(&setup, &[("read", "team/secret/spaces/*")]).await?;
+
     let files = "root=secret/spaces/greeting#message\nteam=secret/spaces/greeting?namespace=team#message";
     let pod = SecretPod::new(&setup, "both", files)?.create().await?;
     pod.running().await?;
     ensure!(pod.file("root").await? == b"hello spaces" && pod.file("team").await? == b"hello team");
+
     let files = "a=secret/spaces/greeting?namespace=nobody#message";
     let message = SecretPod::new(&setup, "unknown", files)?.without_restarts().create().await?.failed(10).await?;
     ensure!(message.contains("namespace=nobody"), "{message}");
@@ -158,6 +173,7 @@ async fn released_controllers_serve_pods_with_secrets(cluster: Arc<Cluster>) -> 
     for (version, name) in RELEASED.into_iter().zip(["secrets-released", "secrets-previous"]) {
         let program = releases::named(version).controller().context("the release is not built")?;
         cluster.bed()?.nodes().first().context("no node")?.add_image(name, controller_image(program))?;
+
         let setup = Setup::up(&cluster, Plan { image: name.to_owned(), secret_id_uses: 0, ..Plan::new(name) }).await?;
         // Without the `identity` volume, which the first release does not support.
         let pod = |pod: &str, key: &str| {
@@ -165,14 +181,18 @@ async fn released_controllers_serve_pods_with_secrets(cluster: Arc<Cluster>) -> 
         };
         let served = pod("served", "message")?.create().await?;
         let failing = pod("failing", "missing")?.without_restarts().create().await?;
+
         ensure!(served.running().await?["restartCount"] == 0, "{name}: the init container failed at first");
         ensure!(served.file("greeting").await? == format!("hello {name}").as_bytes());
+
         failing.failed(10).await?;
         for pod in ["served", "failing"] {
             setup.pod(pod).event("SecretIdDelivered").await?;
         }
+
         ensure!(setup.secret_ids().await?.len() == 2, "{name}: expected one secret_id for each pod");
         ensure!(setup.logins().await?.len() == 1, "{name}: expected only the token of the pod that runs");
     }
+
     Ok(())
 }

@@ -45,16 +45,20 @@ async fn a_tls_server_gets_a_new_certificate_in_time(cluster: Arc<Cluster>) -> R
     let setup = Setup::up(&cluster, Plan::new("tls-server")).await?;
     let vault = &cluster.vault;
     vault.write("sys/mounts/shop-pki", &json!({"type": "pki"})).await?;
+
     let root = json!({"common_name": "shop", "key_type": "ec", "ttl": "1h"});
     let root = vault.write("shop-pki/root/generate/internal", &root).await?;
     let ca = root["data"]["certificate"].as_str().context("Vault's answer has no certificate")?;
+
     let role = json!({"allowed_domains": HOST, "allow_bare_domains": true, "key_type": "ec", "ttl": CERTIFICATE_TTL});
     vault.write("shop-pki/roles/shop", &role).await?;
     allow(&setup, &[("update", "shop-pki/issue/shop")]).await?;
+
     let issue = format!("shop-pki/issue/shop?common_name={HOST}");
     let files = format!("tls.crt={issue}#full_chain\ntls.key={issue}#private_key mode=0400");
     let pod = SecretPod::new(&setup, "web", &files)?.script(TLS_SERVER).create_with_keep().await?;
     pod.running().await?;
+
     let address = cluster.bed()?.node_of(setup.name, "web")?.network(setup.name, "web")?.ip;
 
     let client = tls_client(ca)?;
@@ -70,11 +74,14 @@ async fn a_certificate_has_the_pods_name_and_address(cluster: Arc<Cluster>) -> R
     let setup = Setup::up(&cluster, Plan::new("own-name")).await?;
     let vault = &cluster.vault;
     vault.write("sys/mounts/pods-pki", &json!({"type": "pki"})).await?;
+
     let root = json!({"common_name": "Pods", "key_type": "ec", "ttl": "1h"});
     vault.write("pods-pki/root/generate/internal", &root).await?;
+
     let role = json!({"allowed_domains": "svc", "allow_subdomains": true, "key_type": "ec", "ttl": "10m"});
     vault.write("pods-pki/roles/pod", &role).await?;
     allow(&setup, &[("update", "pods-pki/issue/pod")]).await?;
+
     // With `$$`, the kubelet leaves the variables to the init container, as it does those of an annotation.
     let files =
         "tls.crt=pods-pki/issue/pod?common_name=$$(POD_NAME).$$(POD_NAMESPACE).svc&ip_sans=$$(POD_IP)#certificate";
@@ -103,16 +110,19 @@ async fn a_server_that_watches_its_files_follows_each_change(cluster: Arc<Cluste
         cluster.vault.write_secret("reload/tls", &files).await?;
         tls_client(&issued.cert.pem())
     };
+
     let mut client = put_certificate().await?;
     let pod = SecretPod::new(&setup, "web", "tls/=secret/reload/tls")?.env("SECRET_REFRESH_INTERVAL", "1s");
     let pod = pod.create_with_keep().await?;
     pod.running().await?;
+
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, support::ports::unused()));
     let mut server = Command::new(testbed::locate()?.scheduler);
     server.args(["--master=http://127.0.0.1:1", "--leader-elect=false", "--bind-address=127.0.0.1"]);
     server.arg(format!("--secure-port={}", address.port()));
     server.arg("--tls-cert-file").arg(pod.path("secrets/tls/tls.crt")?);
     server.arg("--tls-private-key-file").arg(pod.path("secrets/tls/tls.key")?);
+
     let server = Process::start(server)?;
 
     // Some programs notice only the first change.
@@ -134,6 +144,7 @@ async fn a_server_that_watches_its_files_follows_each_change(cluster: Arc<Cluste
 fn tls_client(ca: &str) -> Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(ca.as_bytes())?)?;
+
     let mut config = ClientConfig::builder_with_provider(testbed::tls_provider().into())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
@@ -168,10 +179,12 @@ async fn keep_follows_vault_kv_put(cluster: Arc<Cluster>) -> Result<()> {
     let vault = &cluster.vault;
     vault.write_secret("follow/db", &json!({"password": "first", "old": "key"})).await?;
     vault.write_secret("follow/env", &json!({"value": "first"})).await?;
+
     let files = "password=secret/follow/db#password\npinned=secret/follow/db?version=1#password\nall/=secret/follow/db";
     let pod = SecretPod::new(&setup, "web", files)?.variable("VALUE", "secret/follow/env#value");
     let pod = pod.env("SECRET_REFRESH_INTERVAL", "1s").create_with_keep().await?;
     pod.running().await?;
+
     let second = json!({"password": "second", "new": "key"});
     vault.write_secret("follow/db", &second).await?;
     pod.wait_for("new password", async || Ok(pod.file("password").await? == b"second")).await?;

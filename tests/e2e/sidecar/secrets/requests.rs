@@ -33,12 +33,15 @@ async fn each_path_and_each_mount_costs_one_request(cluster: Arc<Cluster>) -> Re
     let directory = tempfile::tempdir()?;
     let log = directory.path().join("audit.log");
     vault.write("sys/audit/file", &json!({"type": "file", "options": {"file_path": log}})).await?;
+
     let setup = Setup::up(&cluster, Plan::new("audit")).await?;
     vault.write_secret("audit/db", &secret).await?;
     vault.write("sys/mounts/v1", &json!({"type": "kv"})).await?;
     vault.write("v1/issue/db", &secret).await?;
+
     // The path looks like that of a certificate. Even with this permission, the pod must not overwrite it.
     allow(&setup, &[("read", "v1/*"), ("update", "v1/*")]).await?;
+
     let pod = SecretPod::new(&setup, "web", FILES)?.variable("PASSWORD", "secret/audit/db#password").create().await?;
     pod.running().await?;
 
@@ -68,26 +71,32 @@ fn requests(log: &Path, policy: &str) -> Result<BTreeMap<String, usize>> {
             *counts.entry(format!("{} {}", field("operation"), field("path"))).or_default() += 1;
         }
     }
+
     Ok(counts)
 }
 
 /// A rate limit of one request an hour stops the init container after its first secret. Then Vault is sealed.
 async fn no_application_starts_while_vault_is_sealed(cluster: Arc<Cluster>) -> Result<()> {
     const QUOTA: &str = "sys/quotas/rate-limit/secrets";
+
     let cluster = cluster.with_own_vault().await?;
     let setup = Setup::up(&cluster, Plan { secret_id_uses: 0, ..Plan::new("halfway") }).await?;
+
     let vault = cluster.own_vault()?;
     vault.write_secret("halfway/db", &json!({"password": "secret"})).await?;
     vault.write(QUOTA, &json!({"path": "secret/", "rate": 1, "interval": "1h"})).await?;
+
     let files = "greeting=secret/halfway/greeting#message\npassword=secret/halfway/db#password";
     let pod = SecretPod::new(&setup, "web", files)?.create().await?;
     pod.wait_for_log(INIT, "rate limit").await?;
     vault.seal().await?;
     pod.wait_for_log(INIT, "sealed").await?;
     ensure!(pod.files_in("secrets")?.is_empty(), "the pod has half of its secrets");
+
     // With an open port, the controller would serve the pod again after 30 s.
     let address = cluster.bed()?.node_of(setup.name, "web")?.network(setup.name, "web")?.ip;
     ensure!(tokio::net::TcpStream::connect((address, 50_000)).await.is_err(), "the init container still listens");
+
     vault.unseal().await?;
     vault.delete(QUOTA).await?;
     ensure!(pod.running().await?["restartCount"] == 0, "the init container did not wait for Vault");

@@ -72,6 +72,7 @@ impl Home {
             ("STRICT", vault.strict_address()),
             ("VAULT_FORWARD", to_vault.port.to_string()),
         ];
+
         let files = vec![
             ("pod.yaml", POD.to_owned()),
             ("kubernetes-vault.yml", CONTROLLER.to_owned()),

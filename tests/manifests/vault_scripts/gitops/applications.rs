@@ -36,11 +36,13 @@ async fn may(bed: &Testbed, mount: &str, role: &str, role_id: &Value, paths: &[(
     let path = format!("auth/{mount}/login");
     let login = vault.call(Method::POST, &path, None, Some(&body)).await?;
     ensure!(vault.call(Method::POST, &path, None, Some(&body)).await.is_err(), "a secret_id works twice");
+
     for (path, capability) in paths {
         let request = json!({"token": login["auth"]["client_token"], "path": path});
         let allowed = &vault.write("sys/capabilities", &request).await?["data"]["capabilities"];
         ensure!(*allowed == json!([capability]), "{role} has {allowed} on {path}");
     }
+
     Ok(())
 }
 
@@ -104,11 +106,14 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
         policies.retain(|name| name != "tests-administrator");
         anyhow::Ok((mounts, policies))
     };
+
     shell.one("kubectl create namespace team-a").await?;
     let before = objects().await?;
+
     let plan = shell.one(INSTALL).await?;
     ensure!(plan.contains("Would run: vault policy write kubernetes-vault-controller - <<'EOF'\n"), "{plan}");
     ensure!(!plan.contains("--jwks-url"), "{plan}");
+
     warns_of_rotating_keys(&shell).await?;
     fails(&shell, &format!("{ADD} --apply team-a web"), "Create it: sh deploy/vault/install.sh --apply").await?;
     fails(&shell, &format!("{INSTALL} --apply --jwks-url"), "--jwks-url needs an https:// URL").await?;

@@ -30,12 +30,15 @@ pub(super) fn converted() -> Result<()> {
         Ok(shell.current_dir(directory.path()).output()?)
     };
     run(r#"echo "{\"keys\":[$(rsa),$(ec P-256 32),$(ec P-384 48),$(ec P-521 66)]}" > jwks"#)?;
+
     let expected = std::fs::read_to_string(directory.path().join("expected.pem"))?;
     ensure!(expected.matches("BEGIN PUBLIC KEY").count() == 4, "openssl has written {expected}");
+
     for input in ["cat jwks", r"jq . jwks | sed 's/$/\r/'"] {
         let printed = String::from_utf8(run(&format!("{input} | awk -f \"$AWK\""))?.stdout)?;
         ensure!(printed == expected, "{input} gives\n{printed}\ninstead of\n{expected}");
     }
+
     for (input, cause) in [
         ("true", "not a complete JWKS"),
         (r#"echo '{"keys":[]}'"#, "not a complete JWKS"),
@@ -47,5 +50,6 @@ pub(super) fn converted() -> Result<()> {
         let said = String::from_utf8_lossy(&output.stderr);
         ensure!(!output.status.success() && output.stdout.is_empty() && said.contains(cause), "{input}: {said}");
     }
+
     Ok(())
 }

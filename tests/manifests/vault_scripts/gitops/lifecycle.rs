@@ -40,11 +40,13 @@ pub(super) async fn restored_and_removed(bed: &Testbed) -> Result<()> {
 
     // The same application in a second cluster.
     shell.one(&format!("INSTALLATION=approle {ADD} --apply team-a db")).await?;
+
     let removed = log_in(bed, "approle", "team-a.db").await?;
     let others =
         [log_in(bed, "kubernetes-vault", "team-a.db").await?, log_in(bed, "kubernetes-vault", "team-a.db2").await?];
     shell.one(&format!("INSTALLATION=approle {REMOVE} team-a db")).await?;
     ensure!(is_valid(bed, &removed).await?, "the dry run has revoked the token");
+
     shell.one(&format!("INSTALLATION=approle {REMOVE} --apply team-a db")).await?;
     ensure!(!is_valid(bed, &removed).await?, "the token outlives its application");
     ensure!(vault.read("sys/policies/acl/approle_team-a.db").await.is_err(), "the policy stays");
@@ -54,6 +56,7 @@ pub(super) async fn restored_and_removed(bed: &Testbed) -> Result<()> {
     );
     ensure!(!shell.one(ROLE_IDS).await?.contains("team-a.db\""), "the role_id stays");
     ensure!(is_valid(bed, &others[0]).await?, "the first cluster's token is revoked");
+
     shell.one(&format!("{REMOVE} --apply team-a db")).await?;
     ensure!(is_valid(bed, &others[1]).await?, "another application's token is revoked");
     Ok(())
@@ -62,15 +65,19 @@ pub(super) async fn restored_and_removed(bed: &Testbed) -> Result<()> {
 pub(super) async fn checked(bed: &Testbed) -> Result<()> {
     let shell = shell(bed).await?;
     let vault = bed.vault()?;
+
     // The dry run can be pasted, and this one lets another namespace log in as the controller.
     let paste = "2>&1 > /dev/null | sed 's/^Would run: //' | sh -e";
     shell.one(&format!("kubectl create namespace team-a && NAMESPACE=team-a {INSTALL} {paste}")).await?;
+
     let config = "auth/kubernetes-vault-jwt/config";
     let keys = vault.read(config).await?["data"]["jwt_validation_pubkeys"].take();
     let own = json!({"jwt_validation_pubkeys": keys, "bound_issuer": "a b", "jwt_supported_algs": ["RS256", "ES256"]});
     vault.write(config, &own).await?;
+
     let output = shell.one(&format!("! NAMESPACE=kubernetes-vault {INSTALL} --apply")).await?;
     ensure!(output.contains("Vault is not ready") && output.contains("exists without bound_subject"), "{output}");
+
     let remedies = output.lines().filter_map(|line| Some(line.split_once("To change that: ")?.1.to_owned()));
     shell.all(&remedies.collect::<Vec<_>>()).await?;
 

@@ -37,16 +37,20 @@ pub(super) async fn bound(bed: &Testbed) -> Result<()> {
 
     // The cluster rotates from another key to the one that it really signs with.
     shell.one(&format!(r#"({GENERATE} echo "{{\"keys\":[$(ec P-256 32)]}}" > jwks)"#)).await?;
+
     let install_published = format!("PATH=published:$PATH {INSTALL} --apply");
     shell.one(&install_published).await?;
     is_refused(controller(), "signature").await?;
     fails(&shell, &format!("{INSTALL} --apply"), "may belong to another cluster").await?;
+
     let ca = vault.read("kubernetes-vault-pki/cert/ca").await?["data"].clone();
     shell.one("kubectl get --raw /openid/v1/jwks | jq -s '{keys: map(.keys[])}' jwks - > both && mv both jwks").await?;
     shell.one(&install_published).await?;
     controller().await.context("Vault lacks the new key")?;
+
     let output = shell.all(&steps(INSTALLATION, "rotate-keys")?).await?;
     ensure!(!output.contains("Not changed"), "a later run finds differences:\n{output}");
+
     let keys = &vault.read("auth/kubernetes-vault-jwt/config").await?["data"]["jwt_validation_pubkeys"];
     ensure!(keys.as_array().is_some_and(|keys| keys.len() == 1), "Vault still has the old key: {keys}");
     ensure!(vault.read("kubernetes-vault-pki/cert/ca").await?["data"] == ca, "a later run replaces the CA");

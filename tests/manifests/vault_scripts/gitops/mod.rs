@@ -73,17 +73,21 @@ async fn guide(bed: &Testbed) -> Result<()> {
 
     shell.all(&install).await?;
     let used = use_installation(bed, &shell, &install, template).await;
+
     // Also after a failure, because the policies would affect other cases.
     shell.one("kubectl delete --ignore-not-found namespace shop team-a").await?;
     shell.all(&replaced(steps(PAGE, "remove-release")?, "/v1/Mutating", &policy)?).await?;
     shell.all(&steps(INSTALLATION, "uninstall")?).await?;
     used?;
+
     let left = format!("kubectl get -A -o name {KINDS},{POLICY_KINDS} | grep kubernetes-vault || true");
     let left = shell.one(&left).await?;
     ensure!(left.is_empty(), "this is left in the cluster:\n{left}");
+
     for path in IN_VAULT.iter().filter(|path| path.contains("kubernetes-vault")) {
         ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
     }
+
     Ok(())
 }
 
@@ -95,6 +99,7 @@ async fn tools_render_the_same(shell: &Shell, template: &str) -> Result<()> {
     let (source, destination) = (&argo["spec"]["source"], &argo["spec"]["destination"]);
     let flux = &serde_yaml::from_str::<Value>(&block(PAGE, "flux")?)?["spec"];
     let chart = &flux["chart"]["spec"];
+
     // Argo CD's files are relative to the chart, and Flux's to the repository. A JSON string is a word of the shell.
     let (dot, argo_name) = (Value::from("."), &argo["metadata"]["name"]);
     for (directory, release, chart, namespace, files) in [
@@ -106,6 +111,7 @@ async fn tools_render_the_same(shell: &Shell, template: &str) -> Result<()> {
         let rendered = shell.one(&format!("(cd \"$REPO\"/{directory} && {helm} --api-versions{api})")).await?;
         ensure!(rendered == expected, "{helm} renders other objects");
     }
+
     Ok(())
 }
 
@@ -150,14 +156,17 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
 async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
     let output = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
     ensure!(output.contains("The application is ready") && !output.contains("exists already"), "{output}");
+
     let again = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
     ensure!(again.contains("The AppRole shop.web exists already"), "{again}");
+
     let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
     let deployment = block(APPLICATIONS, "deployment")?
         .replace("registry.example/shop/web", image)
         .replace("      containers:", "      terminationGracePeriodSeconds: 1\n      containers:");
     let path = file(bed, "web.yaml", &deployment)?;
     shell.one(&format!("kubectl apply -f '{path}' && kubectl -n shop rollout status deployment/web")).await?;
+
     let pod = shell.one("kubectl -n shop get pod -l app=web -o jsonpath='{.items[0].metadata.name}'").await?;
     poll_until("the password in the application's log", LIMIT, || async {
         Ok((bed.logs("shop", &pod, "web")?.trim() == as_variable(bed, "correct-horse")).then_some(()))
@@ -171,13 +180,16 @@ async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
         format!("kubectl -n team-a create configmap kubernetes-vault-role-ids --from-literal=shop.web={role_id}"),
         format!("sed 's/namespace: shop/namespace: team-a/' '{path}' | kubectl apply -f -"),
     ];
+
     shell.all(&copy).await?;
     poll_until("the refusal of another namespace's AppRole", LIMIT, || async {
         Ok(bed.kubectl(&["-n", "team-a", "get", "events"]).await?.contains("AppRoleNotAllowed").then_some(()))
     })
     .await?;
+
     let phase = shell.one("kubectl -n team-a get pod -l app=web -o jsonpath='{.items[0].status.phase}'").await?;
     ensure!(phase == "Pending", "the other namespace's pod is {phase}");
+
     // The first pod has revoked its unused token.
     let tokens = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?;
     ensure!(tokens.is_empty(), "{} tokens are left", tokens.len());

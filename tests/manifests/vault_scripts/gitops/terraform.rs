@@ -76,15 +76,18 @@ async fn read_objects(bed: &Testbed) -> Result<Vec<Value>> {
             let rules = policy.lines().filter(|line| !line.is_empty() && !line.trim_start().starts_with('#'));
             object["policy"] = json!(rules.map(|line| line.replace(accessor, "ACCESSOR")).collect::<Vec<_>>());
         }
+
         // The provider writes the value of a claim as a list.
         if let Some(claims) = object.get_mut("bound_claims").and_then(Value::as_object_mut) {
             for value in claims.values_mut().filter(|value| value.is_string()) {
                 *value = json!([value.take()]);
             }
         }
+
         object.as_object_mut().with_context(|| format!("{path} is empty"))?.retain(|_, value| *value != json!({}));
         objects.push(object);
     }
+
     Ok(objects)
 }
 
@@ -132,12 +135,15 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
     keeps_the_ca(&shell).await?;
     shell.one(&format!("{TOFU} plan -detailed-exitcode")).await.context("the second plan is not empty")?;
     shell.one("kubectl get namespace shop || kubectl create namespace shop").await?;
+
     let apply = "kubectl apply --dry-run=server -f \"$REPO/shop-role-ids.yaml\" -o jsonpath='{.data}'";
     let role_ids: Value = serde_json::from_str(&shell.one(apply).await?)?;
     let role = bed.vault()?.read("auth/kubernetes-vault/role/shop.orders/role-id").await?;
     ensure!(role_ids["shop.orders"] == role["data"]["role_id"], "the ConfigMap has {role_ids}");
+
     // The mount's settings must follow it.
     shell.one(&format!("{TOFU} apply -replace=module.installation.vault_auth_backend.approle && {TOFU} apply")).await?;
+
     let from_modules = read_objects(bed).await?;
     shell.one(&format!("{TOFU} destroy -auto-approve")).await?;
 
@@ -147,9 +153,11 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
             "{INSTALL} --apply --service-account-login --watcher && {ADD} --apply shop web && {ADD} --apply {paths} shop orders"
         ))
         .await?;
+
     shell
         .one(&format!("{ADD_TEAM} --login service-account red && {ADD_TEAM} --login approle --take-over blue"))
         .await?;
+
     let from_scripts = read_objects(bed).await?;
     shell.one("for team in red blue; do sh deploy/vault/remove-team.sh --apply $team || exit; done").await?;
     shell.one("kubectl delete --ignore-not-found namespace red blue").await?;
@@ -157,6 +165,7 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
         .one("kubectl delete namespace shop && vault policy delete shop.web && vault policy delete shop.orders")
         .await?;
     shell.one("vault secrets disable old && vault secrets disable database").await?;
+
     let mut differences = Vec::new();
     for ((path, module), script) in OBJECTS.iter().zip(from_modules).zip(from_scripts) {
         let keys: BTreeSet<&String> =
@@ -164,6 +173,7 @@ pub(super) async fn same(bed: &Testbed) -> Result<()> {
         let differing = keys.into_iter().filter(|key| module[key] != script[key]);
         differences.extend(differing.map(|key| format!("{path}: {key} is {}, and {}", module[key], script[key])));
     }
+
     ensure!(differences.is_empty(), "with the modules, and with the scripts:\n{}", differences.join("\n"));
 
     let module = "tofu -chdir=\"$REPO/terraform/application\"";

@@ -49,9 +49,11 @@ async fn vault_in_use(bed: &Testbed) -> Result<()> {
     vault.write("sys/auth/approle/tune", &json!({"audit_non_hmac_request_keys": ["role_id", "it's"]})).await?;
     vault.write("auth/approle/role/sample-app", &json!({"token_policies": "existing", "token_period": "1h"})).await?;
     vault.write("auth/token/roles/kubernetes-vault", &json!({"allowed_policies": "existing", "period": "1h"})).await?;
+
     for name in ["sample-app", "kubernetes-vault"] {
         vault.write_policy(name, "path \"existing/*\" { capabilities = [\"read\"] }").await?;
     }
+
     let mut last_output = String::new();
     let mut paths = vec![
         "sys/auth/approle/tune",
@@ -60,6 +62,7 @@ async fn vault_in_use(bed: &Testbed) -> Result<()> {
         "sys/policies/acl/sample-app",
         "sys/policies/acl/kubernetes-vault",
     ];
+
     // Without Vault Enterprise, Vault ignores the namespace.
     for (version, secret, environment, next_step, remedy) in [
         (
@@ -73,11 +76,14 @@ async fn vault_in_use(bed: &Testbed) -> Result<()> {
     ] {
         paths.push(secret);
         vault.write("sys/mounts/secret", &json!({"type": "kv", "options": {"version": version}})).await?;
+
         let existing = json!({"message": "existing", "data": {"message": "existing"}});
         poll_until("the KV store", LIMIT, || async { Ok(vault.write(secret, &existing).await.ok()) }).await?;
+
         let before = read(bed, &paths).await?;
         let output = shell.one(&format!("{environment} sh deploy/vault/setup.sh")).await?;
         ensure!(read(bed, &paths).await? == before, "setup.sh has changed what was there:\n{output}");
+
         let mut kept: Vec<&str> = output.lines().filter(|line| line.starts_with("Not changed: ")).collect();
         for remedy in [
             "vault auth tune -user-lockout-disable=true approle/",
@@ -92,15 +98,19 @@ async fn vault_in_use(bed: &Testbed) -> Result<()> {
             kept.retain(|line| !line.contains(&format!(". To change that: {remedy}")));
             ensure!(kept.len() + 1 == count, "it does not say {remedy:?} once:\n{output}");
         }
+
         ensure!(kept.is_empty(), "it also says {kept:?}");
         ensure!(output.contains(next_step), "it does not say {next_step:?}:\n{output}");
         ensure!(!output.contains("kubectl apply -k deploy/sample-app"), "it would print their secret:\n{output}");
+
         vault.delete("sys/mounts/secret").await?;
         paths.pop();
         last_output = output;
     }
+
     let advice = last_output.lines().find_map(|line| line.split_once("pod's namespace. To change that: "));
     shell.one(advice.context("no advice for the audit log")?.1).await?;
+
     let keys = vault.read("sys/auth/approle/tune").await?["data"]["audit_non_hmac_request_keys"].clone();
     ensure!(keys == json!(["role_id", "it's", "metadata"]), "the advice leaves the audit keys {keys}");
     Ok(())
@@ -118,6 +128,7 @@ async fn read(bed: &Testbed, paths: &[&str]) -> Result<Vec<Value>> {
 async fn apply(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one(RECORD).await?;
+
     let setup =
         "PATH=\"$PWD/recorded:$PATH\" VAULT_CACERT=vault-ca.crt sh target/images/kubernetes-vault/vault/setup.sh";
     let output = shell.one(&format!("{setup} --apply")).await?;
@@ -125,6 +136,7 @@ async fn apply(bed: &Testbed) -> Result<()> {
     let has_ca =
         install.ends_with("/kubernetes-vault/values/static-token-trial.yaml --set-file vault.caCert=vault-ca.crt");
     ensure!(install.starts_with("helm install kubernetes-vault /") && has_ca, "{install}");
+
     let value = async |namespace: &str, name: &str, key: &str| {
         let get = format!("kubectl -n {namespace} get secret {name} -o jsonpath='{{.data.{key}}}' | base64 -d");
         shell.one(&get).await
@@ -133,12 +145,16 @@ async fn apply(bed: &Testbed) -> Result<()> {
     let lookup = bed.vault()?.call(reqwest::Method::GET, "auth/token/lookup-self", Some(&token), None).await?;
     ensure!(lookup["data"]["role"] == "kubernetes-vault", "the controller's token is {}", lookup["data"]);
     ensure!(value("kubernetes-vault", "kubernetes-vault", "addr").await? == bed.vault()?.address());
+
     let role = bed.vault()?.read("auth/approle/role/sample-app/role-id").await?;
     ensure!(role["data"]["role_id"] == value("default", "sample-app", "role-id").await?);
+
     let arguments = shell.one("cat arguments").await?;
     ensure!(arguments.contains("token create -role") && !arguments.contains(&token), "an argument has the token");
+
     // The same labels as in the quick start.
     shell.one("kubectl diff --server-side -f deploy/quick-start/namespace.yaml").await?;
+
     let output = shell.one("POD_VAULT_ADDR='https://[::1]:8200' sh deploy/vault/setup.sh").await?;
     ensure!(output.contains("POD_VAULT_ADDR=https://ADDRESS") && !output.contains("kubectl"), "{output}");
     ensure!(!output.contains("Not changed"), "the second run finds differences:\n{output}");
@@ -152,39 +168,48 @@ async fn options(bed: &Testbed) -> Result<()> {
     let policy = shell.one("sed 's/^# /# Once: /' deploy/vault/kubernetes-vault.hcl").await?;
     vault.write_policy("kubernetes-vault", &policy).await?;
     shell.one("mv bin/vault bin/bao").await?;
+
     let bao = "env -u VAULT_ADDR -u VAULT_TOKEN BAO_ADDR=$VAULT_ADDR BAO_TOKEN=$VAULT_TOKEN";
     let output =
         shell.one(&format!("{bao} NAMESPACE=vault-system sh deploy/vault/setup.sh --apply --no-sample")).await?;
     ensure!(output.contains("manifests quick-start --namespace=vault-system |"), "{output}");
     ensure!(output.contains("`bao policy write") && !output.contains("Not changed"), "{output}");
+
     let secrets = shell.one("kubectl get secret -A --no-headers | grep -E 'kubernetes-vault|sample-app'").await?;
     ensure!(secrets.lines().count() == 1 && secrets.starts_with("vault-system "), "{secrets}");
+
     for path in ["sys/mounts/secret", "sys/policies/acl/sample-app", "auth/approle/role/sample-app"] {
         ensure!(vault.read(path).await.is_err(), "--no-sample has written {path}");
     }
+
     Ok(())
 }
 
 async fn stops(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one(FEW_COMMANDS).await?;
+
     let run = async |environment: &str, option: &str| {
         let script = format!("env {environment} sh deploy/vault/setup.sh {option}");
         shell.one(&format!("{script} 2>&1 || echo \"exit code $?\"")).await
     };
     let usage = run("", "--aply").await?;
     ensure!(usage.contains("unknown option --aply\nusage: ") && usage.ends_with("exit code 2\n"), "{usage}");
+
     let mut said = Vec::new();
     for (environment, option, part) in STOPS {
         said.push((run(environment, option).await?, part));
     }
+
     bed.vault()?.seal().await?;
     let sealed = run("VAULT_MAX_RETRIES=0", "").await;
     bed.vault()?.unseal().await.context("the other cases need this Vault")?;
     said.push((sealed?, "is sealed. Unseal it: vault operator unseal"));
+
     for (output, part) in said {
         let is_one_line = output.lines().count() == 2 && output.ends_with("\nexit code 1\n");
         ensure!(is_one_line && output.contains(part), "not one line with {part:?}:\n{output}");
     }
+
     Ok(())
 }

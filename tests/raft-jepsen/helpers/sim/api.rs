@@ -109,6 +109,7 @@ impl Watch {
                 self.known.remove(uid);
             }
         }
+
         self.cursor = upto;
         self.queue.push_back(PodEvent::Restarted);
         self.queue.extend(self.known.values().cloned().map(|pod| PodEvent::Applied(pod.into())));
@@ -120,6 +121,7 @@ impl Watch {
             if at + self.lag > now {
                 break;
             }
+
             self.cursor += 1;
             if pod.phase == Phase::Pending {
                 self.known.insert(uid.clone(), pod.clone());
@@ -137,6 +139,7 @@ impl Environment {
         let stale = self.rng.between(0, self.api.stale);
         let lag = self.rng.between(0, self.api.lag);
         self.api.next += 1;
+
         let watch = Watch {
             node,
             cursor: self.api.versions.partition_point(|(at, ..)| at + stale <= self.now),
@@ -150,6 +153,7 @@ impl Environment {
         if watch.cursor < self.api.versions.len() {
             self.cover("stale list");
         }
+
         self.api.watches.insert(self.api.next, watch);
         self.api.next
     }
@@ -163,6 +167,7 @@ impl Environment {
             {
                 continue;
             }
+
             if !watch.began {
                 watch.began = true;
                 watch.list(&self.api.versions, watch.cursor);
@@ -172,10 +177,12 @@ impl Environment {
             } else {
                 watch.resume(self.now, &self.api.versions);
             }
+
             if !watch.queue.is_empty() {
                 watch.waker.take().into_iter().for_each(Waker::wake);
             }
         }
+
         for _ in 0..relisted {
             self.fault("relist after 410", "");
         }

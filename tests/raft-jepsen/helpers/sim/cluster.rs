@@ -50,6 +50,7 @@ impl Sim {
             3..11 => (slightly, "clock skew"),
             _ => return 0,
         };
+
         self.env.lock().cover(class);
         error
     }
@@ -59,10 +60,12 @@ impl Sim {
         if self.replicas.get(&n).is_none_or(|replica| replica.process.is_some()) {
             return;
         }
+
         let skew = self.clock_error();
         let Some(replica) = self.replicas.get_mut(&n) else { return };
         let engine = replica.engine.reopen();
         replica.engine = engine.clone();
+
         let (ip, uid, storage) = (replica.ip, replica.uid.clone(), replica.storage);
         {
             let mut env = self.env.lock();
@@ -70,6 +73,7 @@ impl Sim {
             env.api.states.insert(uid.clone(), PodState::Running);
             env.api.relisted();
         }
+
         replica.process = Some(Process::start(&self.env, Start { n, ip, uid, skew, engine, storage }));
     }
 
@@ -81,18 +85,23 @@ impl Sim {
         if crash.power {
             self.env.lock().net.power(ip, false);
         }
+
         let unsynced = process.engine.unsynced();
         match crash.torn {
             Some(next_u64) => drop(process.engine.crash_torn(next_u64)),
             None => process.engine.crash(),
         }
+
         let boot = process.boot;
         drop(process);
+
         let mut env = self.env.lock();
         env.record(EventKind::Ended { n, boot });
+
         if unsynced > 0 {
             env.cover("unsynced data lost");
         }
+
         env.api.forget_watches(ip);
         // The kubelet notices a little later, unless the pod is deleted by then.
         env.after(150, move |env| {
@@ -118,6 +127,7 @@ impl Sim {
     pub(crate) fn replace(&mut self, n: u8) {
         self.wipe(n);
         let uid = self.new_uid(n);
+
         let Some(replica) = self.replicas.get_mut(&n) else { return };
         self.env.lock().api.states.insert(replica.uid.clone(), PodState::Gone);
         replica.moves += 1;
@@ -160,6 +170,7 @@ impl Sim {
         let Some(seen) = self.leader().and_then(|n| self.replicas[&n].process.as_ref()?.handle.status()) else {
             return false;
         };
+
         // Every replica has all committed entries, so that losing the next storage loses nothing.
         let spare = seen.last.unwrap_or(0).saturating_sub(seen.committed.unwrap_or(0));
         let runs = |replica: &Replica| {
@@ -169,6 +180,7 @@ impl Sim {
             let follows = |member: &MemberStatus| member.node == own.node && member.lag.is_some_and(|lag| lag <= spare);
             own.node == seen.node || seen.members.iter().any(follows)
         };
+
         let voters = seen.members.iter().filter(|member| member.voter).count();
         let wanted = self.replicas.len() - usize::from(self.replicas.len().is_multiple_of(2));
         voters == wanted && seen.members.len() == self.replicas.len() && self.replicas.values().all(runs)

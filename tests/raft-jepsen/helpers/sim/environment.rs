@@ -136,6 +136,7 @@ fn rules(removed: Option<&str>) -> Rules {
         authenticated: *role == PROVEN_ROLE,
         ..Binding::default()
     };
+
     Rules::Enforced(Bindings::new(
         ROLES.iter().chain(&[PROVEN_ROLE]).filter(|role| removed != Some(**role)).map(binding).collect(),
     ))
@@ -189,6 +190,7 @@ impl Environment {
             }),
             None => answer.lose(self),
         }
+
         receiver
     }
 
@@ -201,6 +203,7 @@ impl Environment {
             let timer = entry.remove();
             timer(self);
         }
+
         self.net.pump(self.now);
         self.flush_watches();
     }

@@ -76,9 +76,11 @@ impl Sim {
                 let whole = self.cluster_of(survivor).filter(|_| self.is_whole() && self.replicas.len() == 3);
                 let Some(cluster) = whole else { return false };
                 self.env.lock().record(EventKind::MajorityLost { cluster });
+
                 for n in self.all_replicas().into_iter().filter(|n| *n != survivor) {
                     self.lose(n);
                 }
+
                 true
             }
             Fault::LoseAll => {
@@ -115,6 +117,7 @@ impl Sim {
         // An init container retries a login for its whole time limit.
         let lasts = if fault == Fault::NoLogins { 3_500 } else { self.rng.between(500, 3_000) };
         let leader = self.leader();
+
         let some = self.any_replica();
         let mut env = self.env.lock();
         match fault {
@@ -139,6 +142,7 @@ impl Sim {
                 if waiting.is_empty() {
                     return false;
                 }
+
                 let victim = self.rng.pick(&waiting);
                 env.end_instance(victim, 137);
                 return true;
@@ -148,6 +152,7 @@ impl Sim {
                 return self.cut(fault, leader, some, lasts);
             }
         }
+
         drop(env);
         self.after(lasts, move |sim| sim.end_disturbance(fault));
         true
@@ -168,6 +173,7 @@ impl Sim {
             Fault::RemoveBinding => env.remove_binding(None),
             _ => {}
         }
+
         env.record(EventKind::Fault(format!("{fault:?} is over")));
     }
 
@@ -196,6 +202,7 @@ impl Sim {
             Fault::NoVault => both(at(leader.unwrap_or(some)), Endpoint::Vault).into(),
             _ => return false,
         };
+
         let mut env = self.env.lock();
         ways.iter().for_each(|(from, to)| env.net.cut(*from, *to, true));
         drop(env);
@@ -204,6 +211,7 @@ impl Sim {
             ways.iter().for_each(|(from, to)| env.net.cut(*from, *to, false));
             env.record(EventKind::Fault(format!("{fault:?} is over")));
         });
+
         true
     }
 
@@ -236,6 +244,7 @@ impl Sim {
             let back = self.rng.between(10, most);
             self.after(back, move |sim| sim.start(n));
         }
+
         runs
     }
 
@@ -260,6 +269,7 @@ impl Sim {
         if !self.is_whole() {
             return false;
         }
+
         let alone = self.any_replica();
         let mut env = self.env.lock();
         for n in self.replicas.keys().filter(|n| **n != alone) {
@@ -268,13 +278,16 @@ impl Sim {
             env.net.cut(other, one, true);
             env.api.unlisted.insert(*n);
         }
+
         env.api.relisted();
         drop(env);
+
         // Without its storage it knows nothing of the others.
         if self.rng.chance(40) {
             self.env.lock().cover("the only listed replica is new");
             self.lose(alone);
         }
+
         true
     }
 
@@ -291,6 +304,7 @@ impl Sim {
         let (Some(command), Some(n)) = (late, self.leader()) else { return false };
         let Some(process) = self.replicas[&n].process.as_ref() else { return false };
         let term = process.handle.status().map(|seen| seen.term);
+
         let by = match &command {
             Command::Claim(claim) => Some(claim.by.term),
             Command::Issued(issued) => Some(issued.by.term),
@@ -299,6 +313,7 @@ impl Sim {
         if by == term || by.is_none() {
             return false;
         }
+
         let controller = process.controller.clone();
         process.runtime.spawn(async move { drop(propose(&controller, command).await) });
         self.env.lock().cover("fenced");
@@ -314,6 +329,7 @@ impl Sim {
                 self.rolling = Some(Rolling { left, leaving });
                 return;
             }
+
             // The grace period is over, or the process has ended. Its pod and its storage are deleted.
             self.crash(n, Crash { power: false, torn: None });
             self.replace(n);
@@ -321,13 +337,16 @@ impl Sim {
             self.rolling = (!left.is_empty()).then_some(Rolling { left, leaving: None });
             return;
         }
+
         if !self.is_whole() {
             self.rolling = Some(Rolling { left, leaving: None });
             return;
         }
+
         let mut left = left;
         let n = left.remove(0);
         self.env.lock().record(EventKind::Fault(format!("controller {n} is asked to end")));
+
         if let Some(process) = self.replicas[&n].process.as_ref() {
             let (handle, stop) = (process.handle.clone(), process.stop.clone());
             process.runtime.spawn(async move {
@@ -337,6 +356,7 @@ impl Sim {
                 stop.cancel();
             });
         }
+
         self.rolling = Some(Rolling { left, leaving: Some((n, now + GRACE)) });
     }
 

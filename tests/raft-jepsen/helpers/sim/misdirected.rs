@@ -56,6 +56,7 @@ fn other_node(sim: &Sim, n: u8) -> Option<(u8, FrameIds)> {
         let process = replica.process.as_ref().filter(|_| *other != n)?;
         Some((*other, process.handle.status()?))
     })?;
+
     let ip = sim.ip(n);
     let member = seen.members.iter().find(|member| member.member.address == ip)?;
     let (cluster, epoch, source) = (seen.cluster, seen.epoch, seen.node);

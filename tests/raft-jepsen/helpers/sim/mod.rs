@@ -99,6 +99,7 @@ pub(crate) fn run(seed: u64) -> Report {
         seen: verdict::Seen::default(),
     };
     sim.prepare(seed);
+
     let quiet = sim.play();
     sim.finish(seed, quiet)
 }
@@ -123,15 +124,18 @@ impl Sim {
             env.api.lag = self.rng.between(0, 300);
             env.api.stale = self.rng.between(0, 1_500);
         }
+
         for n in 1..=3 {
             self.add(n);
         }
+
         for _ in 0..self.rng.between(8, 14) {
             let at = self.rng.between(600, CHAOS.1);
             let kind = self.rng.pick(&[Kind::Rust, Kind::Rust, Kind::Rust, Kind::Go, Kind::Promiscuous]);
             let reuse = self.rng.chance(40);
             self.after(at, move |sim| sim.env.lock().start_pod(kind, reuse));
         }
+
         let all = nemesis::all();
         let first = all[usize::try_from(seed).unwrap_or_default() % all.len()];
         let mut plan = vec![first];
@@ -141,6 +145,7 @@ impl Sim {
                 plan.push(fault);
             }
         }
+
         for fault in plan {
             let at = match nemesis::changes_membership(fault) {
                 true => self.rng.between(1_500, 3_000),
@@ -148,10 +153,12 @@ impl Sim {
             };
             self.after(at, move |sim| sim.inject(fault));
         }
+
         // In every run, a stopped process proposes an old command much later, through the leader of that time.
         for at in [CHAOS.1 - 1_000, CHAOS.1 + 1_500] {
             self.after(at, |sim| sim.inject(Fault::LateCommand));
         }
+
         self.after(CHAOS.1 + 500, Self::heal);
     }
 
@@ -166,6 +173,7 @@ impl Sim {
             env.net.loss = 0;
             env.api.unlisted.clear();
             env.api.relisted();
+
             env.vault.sealed = false;
             env.vault.loses_answers = 0;
             env.vault.no_logins = false;
@@ -176,6 +184,7 @@ impl Sim {
             env.vault.revoke_mode = RevokeMode::Works;
             env.vault.slow = 10;
         }
+
         for n in self.replicas.keys().copied().collect::<Vec<_>>() {
             if self.replicas[&n].process.is_none() {
                 self.start(n);
@@ -192,10 +201,12 @@ impl Sim {
                 let action = entry.remove();
                 action(self);
             }
+
             self.step_all(now);
             if now.is_multiple_of(LOOK_EVERY) {
                 self.look();
                 self.roll_on();
+
                 if !self.problems.is_empty() {
                     return true;
                 }
@@ -219,6 +230,7 @@ impl Sim {
                 Some(_) => process.resume(),
                 None => {}
             }
+
             process.step(now);
             let triggered = std::mem::take(&mut self.env.lock().armed.triggered);
             for (n, interruption) in triggered {
@@ -231,6 +243,7 @@ impl Sim {
         self.judge(quiet);
         // Processes have to end before the rest of the simulation.
         self.replicas.clear();
+
         let mut env = self.env.lock();
         let (lost, reordered) = (env.net.lost, env.net.reordered);
         if lost > 0 {
@@ -239,6 +252,7 @@ impl Sim {
         if reordered > 0 {
             env.cover("reordering");
         }
+
         Report {
             seed,
             hash: env.history.hash(),

@@ -121,6 +121,7 @@ pub(crate) fn all() -> Vec<Fault> {
         Fault::RemoveBinding,
         Fault::Unlisted,
     ]);
+
     all
 }
 
@@ -224,12 +225,15 @@ impl Environment {
         else {
             return false;
         };
+
         let armed_point = points.swap_remove(at);
         self.armed.triggered.push((n, armed_point.interruption));
+
         let (class, how) = match armed_point.interruption {
             Interruption::Crash(crash) => (class(Fault::CrashAt(point)), format!("{crash:?}")),
             Interruption::Pause(millis) => (class(Fault::PauseAt(point)), format!("for {millis} ms")),
         };
+
         let edge = if before { "before" } else { "after" };
         self.fault(&class, &format!("{edge}, controller {n}, {how}"));
         true

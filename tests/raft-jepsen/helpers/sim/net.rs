@@ -157,6 +157,7 @@ impl Net {
     pub(crate) fn dial(&mut self, from: IpAddr, to: IpAddr) -> u64 {
         let due = self.now + self.travel();
         self.next += 1;
+
         let connection = Connection {
             ends: [from, to],
             pipes: [Pipe::default(), Pipe::default()],
@@ -165,6 +166,7 @@ impl Net {
             dialler: None,
             gone: [false, false],
         };
+
         self.connections.insert(self.next, connection);
         self.next
     }
@@ -194,10 +196,12 @@ impl Net {
             self.lost += 1;
             due += RETRANSMIT;
         }
+
         let Some(connection) = self.connections.get_mut(&id) else { return Err(io::ErrorKind::BrokenPipe.into()) };
         if connection.gone[1 - side] && connection.pipes[1 - side].ended {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
+
         connection.pipes[side].push(due, Segment::Bytes(bytes.to_vec()));
         Ok(())
     }
@@ -210,6 +214,7 @@ impl Net {
             pipe.waker = Some(waker.clone());
             return None;
         }
+
         let take = most.min(pipe.arrived.len());
         Some(pipe.arrived.drain(..take).collect())
     }
@@ -234,22 +239,27 @@ impl Net {
             connection.shake_hands(now, ways, (&self.cut, &self.off), self.listeners.contains_key(&to), || {
                 accepted.push((to, from, *id));
             });
+
             if connection.state == State::Open || connection.state == State::Refused {
                 wake.extend(connection.dialler.take());
             }
+
             for (pipe, (from, to)) in connection.pipes.iter_mut().zip(ways) {
                 let Endpoint::Node(target) = to else { continue };
                 let blocked = self.cut.contains(&(from, to)) || self.off.contains(&target);
                 pipe.pump(now, blocked, &mut wake);
             }
+
             !connection.gone.iter().all(|gone| *gone)
         });
+
         for (to, from, id) in accepted {
             if let Some(listener) = self.listeners.get_mut(&to) {
                 listener.waiting.push_back((from, id));
                 wake.extend(listener.waker.take());
             }
         }
+
         wake.into_iter().for_each(Waker::wake);
     }
 }
@@ -268,7 +278,9 @@ impl Connection {
         if now < self.due {
             return;
         }
+
         let way = if self.state == State::Dialling { ways[0] } else { ways[1] };
+
         if matches!(self.state, State::Open | State::Refused) {
             return;
         }
@@ -276,6 +288,7 @@ impl Connection {
             self.due = now + RETRANSMIT;
             return;
         }
+
         self.due = now + TICK;
         self.state = match self.state {
             State::Dialling if listening => {
@@ -305,14 +318,17 @@ impl Pipe {
                     wake.extend(self.waker.take());
                     return;
                 }
+
                 self.travelling.front_mut().into_iter().for_each(|(due, _)| *due = now + RETRANSMIT);
                 return;
             }
+
             self.stalled_since = None;
             match self.travelling.pop_front() {
                 Some((_, Segment::Bytes(bytes))) => self.arrived.extend(bytes),
                 _ => self.ended = true,
             }
+
             wake.extend(self.waker.take());
         }
     }

@@ -129,11 +129,13 @@ impl Process {
             let mut env = env.lock();
             (env.rng.fork(), env.now)
         };
+
         let seed = RngSeed::from_bytes(&rng.next_u64().to_be_bytes());
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).rng_seed(seed).build();
         let runtime = runtime.expect("a runtime without input and output needs nothing that may be missing");
         let gate = Arc::new(Gate::default());
         let boot = BootId(rng.next_u64());
+
         let stop = CancellationToken::new();
         let (engine, n) = (start.engine.clone(), start.n);
         let begun = runtime.block_on(begin(env, start, boot, &mut rng));
@@ -141,6 +143,7 @@ impl Process {
         let (ip, skew) = (handle.1, handle.2);
         let handle = handle.0;
         let controller = Controller { env: env.clone(), n, ip, skew, gate, ledger: handle.ledger.clone() };
+
         let (ends, shared) = (stop.clone(), env.clone());
         runtime.spawn(async move {
             if let Err(error) = service.run(ends).await {
@@ -149,6 +152,7 @@ impl Process {
             }
         });
         runtime.spawn(lead(controller.clone(), handle.clone(), leaderships, rng));
+
         let base = runtime.block_on(async { Instant::now() });
         Self { runtime, base, local: 0, started: now, handle, controller, boot, engine, paused_until: None, stop }
     }
@@ -160,11 +164,13 @@ impl Process {
         let until = self.base + Duration::from_millis(target);
         let gate = self.controller.gate.clone();
         self.local = target;
+
         self.runtime.block_on(async move {
             // After a stop, its clock has advanced and all its timers are due at once.
             if behind > TICK {
                 tokio::time::advance(Duration::from_millis(behind - TICK)).await;
             }
+
             tokio::select! {
                 biased;
                 () = gate.stop.notified() => false,
@@ -193,8 +199,10 @@ async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun
         owner: "kube-system/kubernetes-vault/".to_owned(),
         now: Timestamp(now),
     };
+
     let marker = marker::claim(&store, claimant.clone()).await.expect("the rig gives each pod its own storage");
     env.lock().record(EventKind::Started { n, node: marker.node, boot, storage });
+
     let changed = env.lock().api.changed();
     let (service, handle, leaderships) = Service::new(Options {
         listen: SocketAddr::new(ip, PORT),
@@ -225,9 +233,11 @@ async fn lead(controller: Controller, handle: Handle, mut leaderships: mpsc::Rec
         let by = leadership.author;
         let cluster = handle.status().map(|seen| (seen.cluster, seen.epoch));
         controller.env.lock().record(EventKind::Leads { n: controller.n, by, cluster });
+
         if u64::try_from(controller.skew).is_ok_and(|ahead| Duration::from_millis(ahead) > TOMBSTONE_AGE) {
             controller.env.lock().record(EventKind::ClockAhead { n: controller.n });
         }
+
         let ports = ports(&controller, by, rng.fork());
         let (calls, ended) = (delivery::calls::Calls::default(), leadership.ended.clone());
         tokio::spawn(super::restarts::run(controller.clone(), ports.clone(), leadership.clone()));

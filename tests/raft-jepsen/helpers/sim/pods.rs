@@ -116,11 +116,13 @@ impl Environment {
         if reused.is_some() {
             self.fault("IP reuse", "");
         }
+
         let reference = PodRef {
             namespace: "apps".into(),
             name: format!("app-{number}").into(),
             uid: PodUid::from(format!("app-uid-{number}").as_str()),
         };
+
         let ip = reused.unwrap_or_else(|| self.new_ip());
         let role =
             if kind == Kind::Rust && number.is_multiple_of(2) { PROVEN_ROLE } else { ROLES[number % ROLES.len()] }
@@ -142,11 +144,13 @@ impl Environment {
         let (uid, kind, ip) = (reference.uid.clone(), *kind, *ip);
         let container = format!("containerd://{}-{restarts}", reference.name);
         let receiver = Receiver::new(kind, uid.clone());
+
         self.record(EventKind::Instance { instance: id, kind, pod: uid, container: container.clone() });
         self.pods
             .instances
             .insert(id, Instance { receiver, ip, container, listens: false, ended: None, started: self.now, pod });
         self.pods.by_ip.insert(ip, id);
+
         // A kubelet may report "running" before or after the init container listens.
         let listens_after = self.rng.between(1, 200);
         self.after(listens_after, move |env| {
@@ -154,6 +158,7 @@ impl Environment {
                 instance.listens = true;
             }
         });
+
         self.report_later(pod, Some(id));
     }
 
@@ -167,6 +172,7 @@ impl Environment {
             if running.is_some() && current != running {
                 return;
             }
+
             let report = env.status(pod, running);
             let now = env.now;
             env.api.report(now, &report);
@@ -188,6 +194,7 @@ impl Environment {
                 (Phase::Running, ContainerState::Terminated(last.clone().unwrap_or(termination("", 0, None, self.now))))
             }
         };
+
         let status = ContainerStatus { state, last: if instance.is_some() { last.clone() } else { None } };
         Pod {
             reference: reference.clone(),
@@ -216,21 +223,26 @@ impl Environment {
         let Some(instance) = self.pods.instances.get_mut(&id).filter(|instance| instance.ended.is_none()) else {
             return;
         };
+
         let message = instance.receiver.message().filter(|_| code == 0);
         instance.ended = Some((code, message.clone()));
         instance.listens = false;
+
         let (pod, container, ip) = (instance.pod, instance.container.clone(), instance.ip);
         self.record(EventKind::InstanceEnded { instance: id, code });
         self.pods.pods[pod].last = Some(termination(&container, code, message.as_deref(), self.now));
+
         if code == 0 {
             self.pods.free.push(ip);
             if self.rng.chance(50) {
                 self.report_later(pod, Some(id));
             }
+
             let runs_after = self.rng.between(20, 400) + self.pods.report_lag;
             self.after(runs_after, move |env| env.report_later(pod, None));
             return;
         }
+
         self.pods.pods[pod].restarts += 1;
         if self.rng.chance(40) {
             self.fault("sandbox with a new IP", "");
@@ -242,6 +254,7 @@ impl Environment {
         } else {
             self.fault("restart in place, no status in between", "");
         }
+
         let after = self.rng.between(10, 1_000);
         self.after(after, move |env| env.start_instance(pod));
     }
@@ -257,10 +270,12 @@ impl Environment {
         let Some(instance) = self.pods.instances.get_mut(&id).filter(|instance| instance.ended.is_none()) else {
             return;
         };
+
         let kind = instance.receiver.kind();
         let first = instance.receiver.accepted.is_empty();
         let taken = instance.receiver.push(&attempt, &meant_for);
         self.record(EventKind::Pushed { instance: id, attempt: attempt.clone(), meant_for });
+
         match taken {
             Taken::Answer(reply) => {
                 if kind == Kind::Promiscuous {
@@ -271,12 +286,14 @@ impl Environment {
                         self.after(PROMISCUOUS, move |env| env.end_instance(id, 0));
                     }
                 }
+
                 self.cover(match reply.status {
                     409 => "answer 409",
                     410 => "answer 410",
                     421 => "answer 421",
                     _ => "answer 200",
                 });
+
                 answer.send(self, 1, reply);
             }
             Taken::Work => {
@@ -294,6 +311,7 @@ impl Environment {
                 } else {
                     answer.send(self, 1, reply);
                 }
+
                 self.work(id, attempt, secret, None);
             }
         }
@@ -307,6 +325,7 @@ impl Environment {
             if env.vault.sealed {
                 return env.worked(id, &attempt, Worked::NotNow, answer);
             }
+
             let now = env.now;
             match env.vault.unwrap(secret, now) {
                 Token::Good => env.log_in(id, attempt, secret, until, answer),
@@ -326,12 +345,14 @@ impl Environment {
             if !env.vault.sealed && !env.vault.no_logins {
                 return env.worked(id, &attempt, Worked::Done, answer);
             }
+
             if env.vault.no_logins {
                 env.cover("login 503 after unwrap");
             }
             if env.now >= until || env.pods.instances.get(&id).is_none_or(|instance| instance.ended.is_some()) {
                 return env.worked(id, &attempt, Worked::NotNow, answer);
             }
+
             env.after(500, move |env| env.log_in(id, attempt, secret, until, answer));
         });
     }
@@ -342,9 +363,11 @@ impl Environment {
             return;
         };
         let (reply, exit) = instance.receiver.worked(attempt, worked);
+
         if worked == Worked::Done {
             self.record(EventKind::Accepted { instance: id, attempt: attempt.clone() });
         }
+
         if let Some(answer) = answer {
             self.cover(match reply.status {
                 422 => "answer 422",
@@ -353,6 +376,7 @@ impl Environment {
             });
             answer.send(self, 1, reply);
         }
+
         if let Some(code) = exit {
             // It keeps running for a while so that the answer can be read.
             let most = if self.rng.chance(25) { 2_000 } else { 150 };

@@ -101,6 +101,7 @@ pub(crate) async fn propose(controller: &Controller, command: Command) -> Result
         env.record(EventKind::Proposed { n: controller.n, op, command: command.clone() });
         op
     };
+
     let result = controller.ledger.propose(command.clone()).await;
     // An outcome may be committed by another replica and not have arrived here yet.
     let applied = matches!(command, Command::Outcome(_)) || controller.ledger.read(key_of(&command)).is_some();
@@ -118,9 +119,11 @@ impl LedgerPort for Port {
             Command::Upgrade(_) => unreachable!("only Raft proposes it"),
         };
         self.controller.point(point, true).await;
+
         if point != Point::Outcome {
             self.controller.env.lock().armed.remember(&command);
         }
+
         let result = propose(&self.controller, command).await;
         self.controller.point(point, false).await;
         result
@@ -177,6 +180,7 @@ impl EventRecorder for Port {
         if matches!(what, Announcement::PushRefused(_) | Announcement::PodRefused(_)) {
             env.record(EventKind::Terminal { pod: pod.uid.clone(), reason: what.reason() });
         }
+
         if matches!(what, Announcement::PodRefused(PodError::NotBound(..))) {
             env.cover("a pod without a binding is refused");
         }

@@ -65,6 +65,7 @@ impl Network for SimNetwork {
             None => Poll::Pending,
         })
         .await?;
+
         Ok(Connection::new(end, Format::NEWEST))
     }
 

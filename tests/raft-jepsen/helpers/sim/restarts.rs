@@ -58,6 +58,7 @@ impl Deployment {
 pub(super) async fn run(controller: Controller, ports: Ports, leadership: Leadership) {
     let api = Arc::new(Api(controller.clone()));
     let ports = Ports { feed: api.clone(), recorder: api.clone(), ..ports };
+
     // The clocks of controllers differ by more than any interval.
     let limits = RestartLimits { interval: Duration::ZERO, ..RestartLimits::default() };
     let reports = Reports::default();
@@ -72,12 +73,14 @@ async fn report(controller: &Controller, reports: &Reports) {
     let mut report = wire::report::Report::default();
     report.outdated = true;
     report.replaced_expires_in = Some(600);
+
     loop {
         sleep(REPORT_INTERVAL).await;
         let outdated_generation = {
             let env = controller.env.lock();
             env.deployment.is_outdated(env.now).then(|| env.deployment.generation(env.now))
         };
+
         let Some(generation) = outdated_generation else { continue };
         for n in 0..REPLICAS {
             let pod = pod(&format!("{generation}.{n}"));
@@ -155,6 +158,7 @@ impl Workloads for Api {
         let name: Arc<str> = "web".into();
         let owner = Owner { namespace: pod.namespace.clone(), kind: OwnerKind::Deployment, uid: name.clone(), name };
         let restarted_at = timestamp(numbers(&pod.name).0.into());
+
         // No client undoes a restart here, so the pod's age does not matter.
         Ok(Some(Origin {
             owner: Ok(owner),
@@ -172,6 +176,7 @@ impl Workloads for Api {
 
     async fn restart(&self, read: &Workload, _now: Timestamp) -> Result<Option<Workload>, Obstacle> {
         self.reach().await?;
+
         let mut env = self.0.env.lock();
         let (now, restarts) = (env.now, env.deployment.restarts.len());
         if *read.version != restarts.to_string() {
@@ -180,6 +185,7 @@ impl Workloads for Api {
         if !env.deployment.has_changed_since(restarts, now) {
             env.deployment.problems.push(format!("controller {} restarts without a cause at {now} ms", self.0.n));
         }
+
         env.deployment.restarts.push(now);
         env.cover("a workload is restarted");
         Ok(Some(workload(&read.reference, &env)))

@@ -39,20 +39,25 @@ impl Engine for Storage {
         if !batch.0.iter().any(|change| matches!(change, Change::Put(Family::Meta, key, _) if key == keys::MARKER)) {
             return self.engine.write(batch);
         }
+
         let (before, log) = (self.cluster(), log(&self.engine));
         self.engine.write(batch)?;
+
         let (n, after) = (self.n, self.cluster());
         if after == before {
             return Ok(());
         }
+
         let mut env = self.env.lock();
         env.record(EventKind::Marked { n, storage: self.number, cluster: after });
+
         // All other replicas empty their storage before they enter the new epoch.
         if let (Some(_), Some((cluster, epoch))) = (before, after) {
             env.cover("a cluster is formed again");
             env.record(EventKind::FormedAgain { n, cluster });
             env.logs_before.insert((cluster, epoch), log);
         }
+
         Ok(())
     }
 

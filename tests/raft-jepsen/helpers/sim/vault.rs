@@ -80,6 +80,7 @@ impl Vault {
             destroyed: false,
             received: false,
         });
+
         self.secrets.len() - 1
     }
 

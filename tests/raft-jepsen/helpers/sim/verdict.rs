@@ -63,6 +63,7 @@ impl Sim {
                 continue;
             };
             let Some(seen) = process.handle.status() else { continue };
+
             let mut env = self.env.lock();
             if self.seen.belongs.insert(*n, (seen.node, seen.cluster)) != Some((seen.node, seen.cluster)) {
                 let storage = replica.storage;
@@ -71,6 +72,7 @@ impl Sim {
             if self.seen.has_lost_majority(&seen) {
                 env.record(EventKind::MajorityLost { cluster: seen.cluster });
             }
+
             drop(env);
             if seen.role == Role::Leader {
                 let _inside = process.runtime.enter();
@@ -81,6 +83,7 @@ impl Sim {
                     self.env.lock().record(EventKind::Lease { n: *n, cluster, term, held });
                 }
             }
+
             let applied = seen.applied.unwrap_or(0);
             let before = self.seen.applied.insert(*n, (process.boot, seen.node, applied));
             if let Some((boot, node, before)) = before
@@ -91,6 +94,7 @@ impl Sim {
                 problems.push(format!("controller {n} had applied {before} entries, and now {applied}"));
             }
         }
+
         let env = self.env.lock();
         let latest = env.history.events.iter().rev().take(200);
         let failed = latest.filter(|event| matches!(event.what, EventKind::Failed { .. }));
@@ -105,12 +109,14 @@ impl Sim {
         let now = self.now();
         let served = self.unserved() == 0 && self.env.lock().open_revocations == 0;
         let served = served && !self.env.lock().deployment.is_outdated(now);
+
         let is_formed = (self.rolling.is_none() && self.is_whole()) || self.has_two_clusters();
         let leaders = self.leaders();
         if !(served && is_formed && !leaders.is_empty() && leaders.values().all(|(n, _)| self.open(*n) == 0)) {
             self.seen.quiet_since = None;
             return false;
         }
+
         now >= *self.seen.quiet_since.get_or_insert(now) + QUIET_FOR
     }
 
@@ -140,9 +146,11 @@ impl Sim {
         if self.has_two_clusters() {
             self.env.lock().fault("two clusters", "that an operator has to decide about");
         }
+
         for (leader, seen) in self.leaders().into_values().filter(|_| quiet) {
             self.compare(leader, &seen);
         }
+
         let mut env = self.env.lock();
         let now = env.now;
         env.history.secrets = env.vault.left(now);
@@ -150,9 +158,11 @@ impl Sim {
         self.problems.extend(invariants::check(&env.history));
         self.problems.extend(oracle::check(&env.history));
         self.problems.append(&mut env.deployment.problems);
+
         if !quiet && env.deployment.is_outdated(now) {
             self.problems.push("the Deployment has not got the last change".to_owned());
         }
+
         drop(env);
         if !quiet {
             let leader = self.leader();
@@ -190,6 +200,7 @@ impl Sim {
         if let Some(missing) = (1..=seen.committed.unwrap_or(0)).find(|index| !whole.contains_key(index)) {
             self.problems.push(format!("the log of controller {leader} lacks entry {missing}"));
         }
+
         let together: Vec<u8> =
             self.replicas.keys().copied().filter(|n| self.cluster_of(*n) == Some(seen.cluster)).collect();
         for n in &together {
@@ -199,15 +210,18 @@ impl Sim {
                 self.problems.push(format!("entry {first} differs between controllers {leader} and {n}"));
             }
         }
+
         let log: Vec<LogEntry> = whole.values().filter_map(|bytes| decode(bytes)).collect();
         let upgrade = log.iter().position(|logged| matches!(logged.command, Command::Upgrade(_)));
         if upgrade.is_some_and(|at| at > 0 && at + 1 < log.len()) {
             self.env.lock().cover("upgrade between deliveries");
         }
+
         let mut model = Model::default();
         for logged in &log {
             model.apply(logged);
         }
+
         for (n, replica) in &self.replicas {
             let Some(process) = replica.process.as_ref().filter(|_| together.contains(n)) else { continue };
             let wrong = model.keys().find(|key| !model.agrees(key, process.handle.ledger.read(key).as_ref()));
@@ -216,6 +230,7 @@ impl Sim {
                 self.problems.push(format!("controller {n} has another ledger than its log makes: {key:?}: {entry:?}"));
             }
         }
+
         self.env.lock().history.logs.insert(seen.cluster, log);
     }
 }
@@ -223,6 +238,7 @@ impl Sim {
 fn decode(bytes: &[u8]) -> Option<LogEntry> {
     let body = &bytes[1..bytes.len() - 4];
     debug_assert!(codec::format_of(bytes).is_known());
+
     let ((term, index, payload), _) = postcard::take_from_bytes::<(u64, u64, Payload)>(body).ok()?;
     match payload {
         Payload::Normal(command) => Some(LogEntry { term: Term(term), index, command }),

@@ -105,6 +105,7 @@ impl<'a> Applications<'a> {
             vault.write(&path, &role).await?;
             vault.write(&format!("{path}/role-id"), &json!({"role_id": path})).await?;
         }
+
         Ok(Self { setup, vault, running: Mutex::default(), valid: AtomicUsize::new(0), has_secrets: false })
     }
 
@@ -119,6 +120,7 @@ impl<'a> Applications<'a> {
     pub(crate) async fn change_secret(&self, version: &str) -> Result<()> {
         let value = format!("{SECRET_PREFIX}{version}");
         self.vault.write_secret(&format!("{}/app", self.setup.name), &json!({"value": value})).await?;
+
         let running = self.running.lock().clone();
         for (name, application) in running {
             let is_new = || async { Ok(application.secrets()?.iter().all(|one| *one == value).then_some(())) };
@@ -126,6 +128,7 @@ impl<'a> Applications<'a> {
                 return Err(error.context(self.describe(&name).await));
             }
         }
+
         Ok(())
     }
 
@@ -143,10 +146,12 @@ impl<'a> Applications<'a> {
         for (index, image) in images.into_iter().enumerate() {
             pod["spec"]["initContainers"][index]["image"] = json!(image);
         }
+
         let application = &mut pod["spec"]["containers"][0];
         (application["image"], application["command"]) = (json!("shell"), json!(["/bin/sh", "-c", IDLE]));
         cluster.apply(&pod).await?;
         cluster.pod_when(namespace, name, "running application", |pod| pod["status"]["phase"] == "Running").await?;
+
         let node = cluster.bed()?.node_of(namespace, name)?;
         let pid = node.pid(namespace, name, APP)?;
         let mut secret_files = Vec::new();
@@ -154,6 +159,7 @@ impl<'a> Applications<'a> {
             let volume = node.empty_dir(namespace, name, "secrets")?;
             secret_files = vec![volume.join("value"), volume.join("all/value")];
         }
+
         let directory = format!("/proc/{pid}/root/var/run/secrets/boostport.com").into();
         let mut application =
             Application { directory, secret_files, first_token: String::new(), reads_once: kind == Kind::Periodic };
@@ -170,6 +176,7 @@ impl<'a> Applications<'a> {
                 tokio::time::sleep(CHECK_PAUSE).await;
             }
         };
+
         tokio::select! {
             result = work => result,
             failure = checks => failure,
@@ -190,21 +197,25 @@ impl<'a> Applications<'a> {
                 return checked.context(self.describe(&name).await);
             }
         }
+
         Ok(())
     }
 
     async fn check(&self, application: &Application) -> Result<()> {
         ensure!(application.secrets()?.iter().all(|one| one.starts_with(SECRET_PREFIX)), "a secret file is damaged");
+
         let token = application.token()?;
         let cas = std::fs::read_to_string(application.directory.join("ca.crt")).ok();
         let vault = VaultApi::new(self.setup.cluster.bed()?.vault()?.address(), "", cas.as_deref())?;
         ensure!(self.is_valid(&vault, &token).await? != Some(false), "Vault refuses the token in the file");
+
         if application.reads_once && token != application.first_token {
             ensure!(
                 self.is_valid(&vault, &application.first_token).await? != Some(false),
                 "Vault refuses the first token"
             );
         }
+
         Ok(())
     }
 
@@ -246,11 +257,13 @@ impl<'a> Applications<'a> {
         let mut tokens = vec![application.token()?];
         tokens.extend(application.reads_once.then_some(application.first_token));
         self.setup.cluster.delete_pod_gracefully(self.setup.name, name).await?;
+
         for token in tokens {
             if kind != Kind::Batch && self.is_valid(&self.vault, &token).await? != Some(false) {
                 bail!("a token is not revoked: {}", self.describe(name).await);
             }
         }
+
         Ok(())
     }
 
@@ -269,9 +282,11 @@ fn with_secret_files(workload: Workload<'_>, namespace: &str) -> Result<Value> {
     let mut pod = workload.init_env("SECRET_FILES", &files).init_env("SECRET_REFRESH_INTERVAL", "1s").with_keep()?;
     let volume = json!({"name": "secrets", "emptyDir": {"medium": "Memory"}});
     pod["spec"]["volumes"].as_array_mut().context("no volumes")?.push(volume);
+
     for container in pod["spec"]["initContainers"].as_array_mut().context("no init containers")? {
         let mount = json!({"name": "secrets", "mountPath": "/vault/secrets"});
         container["volumeMounts"].as_array_mut().context("no mounts")?.push(mount);
     }
+
     Ok(pod)
 }

@@ -46,6 +46,7 @@ pub(crate) async fn run_pods(
 ) -> Result<Vec<Served>> {
     let mut every = interval(EVERY);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let waiting = Arc::new(Semaphore::new(WAITING));
     let mut pods = JoinSet::new();
     for index in first.. {
@@ -53,6 +54,7 @@ pub(crate) async fn run_pods(
         if *stop.borrow() {
             break;
         }
+
         let (permit, client) = (waiting.clone().acquire_owned().await?, client.clone());
         pods.spawn(async move {
             let served = run_pod(client, case, index).await;
@@ -60,10 +62,12 @@ pub(crate) async fn run_pods(
             served
         });
     }
+
     let mut served = Vec::new();
     while let Some(pod) = pods.join_next().await {
         served.push(pod??);
     }
+
     Ok(served)
 }
 
@@ -75,12 +79,14 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
     let uid = fake_pods::create_pending(&client, &pod).await?.metadata.uid.context("no UID")?;
     let start = Instant::now();
     fake_pods::set_init_running(&client, &pod, ip, &format!("containerd://{index:064}"), 0).await?;
+
     let pushes = receiver.wait_within(1, PUSH_LIMIT).await.with_context(|| format!("{name} waits"))?;
     tokio::spawn(async move {
         sleep(POD_LIFE).await;
         // Usually it is gone by now.
         let _ = fake_pods::delete(&client, &pod).await;
     });
+
     Ok(Served { name, uid, waited: pushes[0].at.duration_since(start), receiver })
 }
 
@@ -89,18 +95,22 @@ pub(crate) async fn run_pod(client: Client, case: &str, index: u16) -> Result<Se
 pub(crate) async fn check(replicas: &Replicas, known: usize, served: &[Served], storage: &str) -> Result<()> {
     let mut waits: Vec<Duration> = served.iter().map(|pod| pod.waited).collect();
     waits.sort_unstable();
+
     let (half, longest) = (waits[waits.len() / 2], waits[waits.len() - 1]);
     let refused: usize = served.iter().map(|pod| pod.receiver.pushes().len() - 1).sum();
     eprintln!(
         "{storage}: {} pods, half within {half:?}, all within {longest:?}; {refused} refused pushes",
         waits.len()
     );
+
     let late: Vec<&str> = served.iter().filter(|pod| pod.waited > LONGEST_WAIT).map(|pod| &*pod.name).collect();
     ensure!(late.is_empty(), "{storage}: these pods waited for more than {LONGEST_WAIT:?}: {late:?}");
+
     let mut delivered = BTreeMap::<String, usize>::new();
     replicas.deliveries()?.into_iter().for_each(|delivery| *delivered.entry(delivery.uid).or_default() += 1);
     delivered.retain(|uid, times| *times > 1 && served.iter().any(|pod| pod.uid == *uid));
     ensure!(delivered.is_empty(), "{storage}: delivered more than once: {delivered:?}");
+
     // These init containers do not log in, so Vault lists what they accepted.
     eventually("secret_id for each pod, and no other", LIMIT, || async {
         let left = replicas.setup.secret_ids().await?.len() - known;

@@ -20,6 +20,7 @@ const FORBIDDEN: [(&str, &str, &str); 6] = [
 pub(crate) fn are_plain(replicas: &Replicas) -> Result<()> {
     let logs: Vec<String> = replicas.log_files()?.iter().map(|file| read(file)).collect::<Result<_>>()?;
     ensure!(logs.iter().any(|log| log.contains("changing the configuration")), "the logs lack Raft's lines");
+
     let mut found = BTreeMap::new();
     for (name, pattern, example) in FORBIDDEN {
         let pattern = Regex::new(pattern)?;
@@ -29,6 +30,7 @@ pub(crate) fn are_plain(replicas: &Replicas) -> Result<()> {
             found.extend(pattern.find(line).map(|text| (text.as_str(), format!("{name}: {line}\n"))));
         }
     }
+
     ensure!(found.is_empty(), "the logs contain\n{}", found.into_values().collect::<String>());
     Ok(())
 }

@@ -35,6 +35,7 @@ pub(crate) fn stateful_set(cluster: &Cluster) -> Result<Value> {
             .status()?;
         ensure!(compiled.success(), "cannot compile {}", source.display());
     }
+
     (0..5).try_for_each(|n| set(cluster, &format!("{NAME}-{n}"), Fault::None))?;
     let mut object = controller::stateful_set()?;
     for (list, item) in [
@@ -49,6 +50,7 @@ pub(crate) fn stateful_set(cluster: &Cluster) -> Result<Value> {
             .context(list)?
             .push(item);
     }
+
     Ok(object)
 }
 
@@ -58,6 +60,7 @@ pub(crate) fn set(cluster: &Cluster, pod: &str, fault: Fault) -> Result<()> {
         Fault::SyncDelay { ms } => [ms, 0],
         Fault::ClockAhead { seconds } => [0, seconds],
     };
+
     // In place, because the replica has mapped the file.
     let mut file = File::options().write(true).create(true).truncate(false).open(folder(cluster)?.join(pod))?;
     Ok(file.write_all(numbers.map(i64::to_ne_bytes).as_flattened())?)

@@ -52,6 +52,7 @@ impl Faults {
             gaps.sort_unstable();
             text += &format!("{kind}: {} times, ms until a later pod was served: {gaps:?}\n", gaps.len());
         }
+
         text
     }
 
@@ -91,6 +92,7 @@ impl<'a> Nemesis<'a> {
                     order.truncate(1);
                 }
             }
+
             let Some(kind) = order.pop() else { break };
             let before = self.faults.summary();
             let fault = Box::pin(self.one(kind)).await;
@@ -98,6 +100,7 @@ impl<'a> Nemesis<'a> {
                 format!("{kind}, {} ms after the start; before:\n{before}", self.begun.elapsed().as_millis())
             })?;
         }
+
         Ok(self.faults)
     }
 
@@ -107,8 +110,10 @@ impl<'a> Nemesis<'a> {
         let others: Vec<&String> = pods.iter().filter(|pod| **pod != leader).collect();
         let other = (*others[self.random.random_range(0..others.len())]).clone();
         let any = pods[self.random.random_range(0..pods.len())].clone();
+
         let hold = Duration::from_millis(self.random.random_range(200..3_000));
         self.faults.trace.push(format!("{:>7} ms {kind}: leader {leader}, {hold:?}", self.begun.elapsed().as_millis()));
+
         let bed = self.cluster.bed()?;
         let at = Instant::now();
         let network = |pod: &str| self.replicas.network(pod);
@@ -180,6 +185,7 @@ impl<'a> Nemesis<'a> {
                 bed.control_plane().recover().await?;
             }
         }
+
         self.service_goes_on(kind, at).await
     }
 
@@ -197,10 +203,12 @@ impl<'a> Nemesis<'a> {
     async fn five_voters(&mut self, kind: &'static str) -> Result<()> {
         let replicas = self.replicas;
         replicas.scale(5).await?;
+
         let leader = replicas.settled(5).await?;
         let followers: Vec<String> = replicas.pods().await?.into_iter().filter(|pod| *pod != leader).collect();
         let [stopped, _reached, cut @ ..] = followers.as_slice() else { bail!("too few followers") };
         let at = Instant::now();
+
         replicas.signal(stopped, Signal::STOP)?;
         replicas.cut(&leader, cut).await?;
         self.service_goes_on(kind, at).await?;
@@ -220,6 +228,7 @@ impl<'a> Nemesis<'a> {
         for binding in local.lines().chain([global.as_str()]) {
             bed.kubectl(&["patch", binding, "-n", namespace, "--type=json", "-p", &patch]).await?;
         }
+
         Ok(())
     }
 
@@ -232,6 +241,7 @@ impl<'a> Nemesis<'a> {
             }
             sleep(Duration::from_millis(5)).await;
         }
+
         self.faults.counted.entry(kind).or_default().push(at.elapsed());
         Ok(())
     }

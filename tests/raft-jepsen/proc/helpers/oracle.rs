@@ -29,6 +29,7 @@ pub(crate) async fn secrets(vault: &Vault, role: &str) -> Result<Vec<Secret>> {
         let text = |key: &str| answer["data"]["metadata"][key].as_str().unwrap_or_default().to_owned();
         found.push(Secret { attempt: text("attempt"), uid: text("podUID") });
     }
+
     Ok(found)
 }
 
@@ -48,6 +49,7 @@ pub(crate) fn issued(replicas: &Replicas) -> Result<BTreeSet<String>> {
             }
         }
     }
+
     Ok(issued)
 }
 
@@ -74,12 +76,15 @@ pub(crate) async fn refused_are_gone(vault: &Vault, role: &str, instances: &[Ins
                 bail!("{} got no second push", instance.name)
             };
             ensure!(refused.attempt() != taken.attempt(), "{}: one attempt was pushed twice", instance.name);
+
             let listed = |attempt: &str| made.iter().any(|one| one.attempt == attempt);
             ensure!(listed(taken.attempt()), "{}: what it took is gone", instance.name);
+
             if listed(refused.attempt()) {
                 left.push(&instance.name);
             }
         }
+
         Ok(left.is_empty().then_some(()))
     })
     .await
@@ -102,6 +107,7 @@ pub(crate) fn check(
     if !missing.is_empty() {
         broken.push(format!("insufficient coverage: these never happened: {missing:?}"));
     }
+
     let made: BTreeMap<&str, &str> = secrets.iter().map(|one| (one.attempt.as_str(), one.uid.as_str())).collect();
     let mut attempts: BTreeSet<&str> = BTreeSet::new();
     let mut used: BTreeSet<&str> = BTreeSet::new();
@@ -112,11 +118,13 @@ pub(crate) fn check(
             broken.push(format!("{name} was never served"));
             continue;
         };
+
         for push in &instance.pushes {
             let attempt = push.attempt();
             if !attempts.insert(attempt) {
                 broken.push(format!("{name}: attempt {attempt} was pushed twice"));
             }
+
             if !issued.contains(attempt) {
                 broken.push(format!("{name}: attempt {attempt} was pushed without a claim and `Issued` of its sender"));
             }
@@ -124,6 +132,7 @@ pub(crate) fn check(
                 broken.push(format!("{name} got a push for {}", push.message["podUID"]));
             }
         }
+
         // The accepted secret_id is used and stays in the list, with this pod's UID. A promiscuous receiver accepts all
         // pushes; there the ledger keeps the one whose answer it records first. The sender of a later one may have died
         // before it recorded the answer.
@@ -132,23 +141,28 @@ pub(crate) fn check(
         if !accepted.iter().any(kept) {
             broken.push(format!("{name}: what it accepted ({}) is not in Vault as its own", first.attempt()));
         }
+
         // Only our init container refuses a later push. After a 200, the controller must keep the secret_id.
         let kept = if instance.kind == Kind::Rust { &instance.pushes[..1] } else { &instance.pushes[..] };
         used.extend(kept.iter().map(Push::attempt));
         twice += usize::from(instance.pushes.len() > 1);
     }
+
     let mut deliveries_per_pod: BTreeMap<&str, usize> = BTreeMap::new();
     deliveries.iter().for_each(|delivery| *deliveries_per_pod.entry(&delivery.uid).or_default() += 1);
+
     for instance in instances.iter().filter(|instance| instance.kind == Kind::Rust) {
         if deliveries_per_pod.get(instance.uid.as_str()).is_some_and(|count| *count > 1) {
             broken.push(format!("{} was delivered to twice, according to the controllers' logs", instance.name));
         }
     }
+
     let left = secrets.iter().filter(|one| !used.contains(one.attempt.as_str())).count();
     let allowed = UNUSED + faults.count() / FAULTS_PER_UNUSED;
     if left > allowed {
         broken.push(format!("{left} unused secret_ids are left in Vault, and the faults explain {allowed}"));
     }
+
     println!(
         "{} instances served; {twice} of them got a second push; {left} unused secret_ids are left",
         instances.len()

@@ -118,16 +118,20 @@ impl Pods {
                     Some(instance) = waiting.next() => done.push(instance?),
                 }
             }
+
             if *stop.borrow() {
                 break;
             }
+
             next = Instant::now() + EVERY;
             let kind = [Kind::Rust, Kind::Promiscuous, Kind::Go][usize::from(index % 3)];
             waiting.push(self.one(index, kind));
         }
+
         while let Some(instance) = waiting.next().await {
             done.push(instance?);
         }
+
         Ok(done)
     }
 
@@ -155,6 +159,7 @@ impl Pods {
             Kind::Go => &[Reaction::Answers(200, "", "")],
             Kind::Promiscuous => &[Reaction::Accepts],
         };
+
         let (name, ip) = (format!("pod-{index}"), simulated_ip(index + 1));
         let receiver = Receiver::start(ip, script).await?;
         let pod = FakePod::asking_for(self.namespace, &name, self.namespace);
@@ -163,14 +168,18 @@ impl Pods {
         let uid = created.metadata.uid.unwrap_or_default();
         let id = format!("containerd://{index:064}");
         let start = Instant::now();
+
         served.retried(&name, "to run", || fake_pods::set_init_running(&self.client, &pod, ip, &id, 0)).await;
         served.step(&name, "a push");
+
         let takes = usize::from(kind == Kind::Refusing);
         while receiver.pushes().len() <= takes {
             sleep(LOOK).await;
         }
+
         served.pushed_to(start);
         sleep(LINGER).await;
+
         let pushes = receiver.pushes();
         let attempt = pushes.get(takes).map(Push::attempt).unwrap_or_default();
         let message = if kind == Kind::Go { String::new() } else { format!("attempt={attempt}") };

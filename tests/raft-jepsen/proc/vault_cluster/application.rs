@@ -27,6 +27,7 @@ impl Application {
             Ok(bed.logs(NAMESPACE, pod, "app").unwrap_or_default().strip_suffix('\n').map(str::to_owned))
         });
         let password = password.await?;
+
         let root = PathBuf::from(format!("/proc/{}/root", bed.node_of(NAMESPACE, pod)?.pid(NAMESPACE, pod, "app")?));
         let mut application =
             Self { pod: pod.to_owned(), password, first_token: String::new(), first_user: String::new(), root };

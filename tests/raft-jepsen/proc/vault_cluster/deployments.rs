@@ -31,10 +31,12 @@ impl<'a> Deployments<'a> {
             let annotations = &mut template["metadata"]["annotations"];
             annotations["pod.boostport.com/vault-on-change"] = json!("restart");
             annotations["pod.boostport.com/vault-refresh-interval"] = json!("2s");
+
             let spec = json!({"selector": {"matchLabels": {"app": name}}, "template": template});
             let deployment = serde_json::from_value(json!({"metadata": {"name": name}, "spec": spec}))?;
             api(installation).create(&PostParams::default(), &deployment).await?;
         }
+
         Self::with_new_pods(installation, &[], "first").await
     }
 
@@ -52,8 +54,10 @@ impl<'a> Deployments<'a> {
             let pod = pod.await?;
             let application = installation.explained(&pod, Application::started(installation, &pod)).await?;
             ensure!(application.password == password, "{pod} has started with the password {}", application.password);
+
             applications.push(application);
         }
+
         Ok(Self { installation, applications, generations: generations(installation).await? })
     }
 
@@ -93,13 +97,16 @@ impl<'a> Deployments<'a> {
             self.installation.explained(&application.pod, renewals).await?;
             self.use_token(application).await?;
         }
+
         Ok(())
     }
 
     async fn check_credentials(&self, application: &Application) -> Result<()> {
         ensure!(application.secret("password")? == application.password, "the file has another password");
+
         let user = application.log_in_to_database(self.installation).await?;
         ensure!(user == application.first_user, "the database user was replaced");
+
         // The node may be out of service, which is not the pod's fault.
         let Ok(Err(error)) = timeout(CHECK_INTERVAL, self.use_token(application)).await else { return Ok(()) };
         let is_refused = error.downcast_ref::<StatusError>().is_some_and(|error| error.status == 403);

@@ -70,6 +70,7 @@ impl Installation {
         if let Some(namespace) = options.vault_namespace {
             shell.one(&format!("vault namespace create {namespace} && VAULT_NAMESPACE={namespace}")).await?;
         }
+
         let pods = Api::namespaced(bed.client(), NAMESPACE);
         let installation = Self { bed, vault, vault_namespace: options.vault_namespace, postgres, shell, pods };
         installation.shell.one(INSTALL).await?;
@@ -81,6 +82,7 @@ impl Installation {
     async fn set_up_vault(&self) -> Result<()> {
         let vault = self.administrator().await?;
         self.postgres.mount(&vault, "database", TTL, MAX_TTL).await?;
+
         let jwt_role = json!({"role_type": "jwt", "token_policies": "shop.web", "token_period": TTL});
         for (path, body) in [
             ("secret/data/shop/web", json!({"data": {"password": "first"}})),
@@ -92,6 +94,7 @@ impl Installation {
         ] {
             vault.write(path, &body).await?;
         }
+
         Ok(())
     }
 
@@ -108,6 +111,7 @@ impl Installation {
             Ok(value) => return Ok(value),
             Err(error) => error,
         };
+
         let events = self.bed.kubectl(&["-n", NAMESPACE, "events", &format!("--for=pod/{pod}")]).await;
         let logs = ["vault-init", "vault-keep"].map(|name| self.bed.logs(NAMESPACE, pod, name).unwrap_or_default());
         Err(error.context(format!("the pod {pod}:\n{}{}", events.unwrap_or_default(), logs.concat())))

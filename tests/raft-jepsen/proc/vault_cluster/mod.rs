@@ -49,10 +49,12 @@ pub(crate) fn add_cases(runner: &mut Runner, previous_vault: Option<PathBuf>, se
             Box::pin(run(case, options, seed)).await.with_context(|| format!("KV_PROC_SEED={seed}"))
         });
     };
+
     let alone = Marks::NONE.alone();
     add(runner.marked(alone.gate()), "vault_election", Case::Election, Options::default());
     add(runner.marked(alone), "vault_operations", Case::Operations, Options::default());
     add(runner.marked(alone.pages(&["docs/recovery.md"])), "vault_restore", Case::Restore, Options::default());
+
     if previous_vault.is_some() {
         add(
             runner.marked(alone),
@@ -63,6 +65,7 @@ pub(crate) fn add_cases(runner: &mut Runner, previous_vault: Option<PathBuf>, se
     } else {
         runner.add_ignored("vault_upgrade", "KV_PREVIOUS_VAULT=1.21");
     }
+
     if std::env::var_os("KV_OPENBAO").is_some_and(|version| !version.is_empty()) {
         add(
             runner.marked(alone),
@@ -83,6 +86,7 @@ async fn run(case: Case, options: Options, seed: u64) -> Result<()> {
         Case::Upgrade => under_load(installation, rolling_upgrade).await,
         Case::Restore => restore::follow_the_manual(installation).await,
     };
+
     installation.bed.stop().await;
     result
 }
@@ -96,6 +100,7 @@ async fn under_load(installation: &Installation, work: impl AsyncFnOnce(&Operato
         result = Box::pin(new_pods.arrive_during(work(&operator))) => result?,
         failure = deployments.check_forever() => failure?,
     }
+
     deployments.check_renewals().await?;
     deployments.change_password("changed").await.map(drop)
 }
@@ -114,9 +119,11 @@ async fn random_operations(operator: &Operator<'_>, seed: u64) -> Result<()> {
         for operation in &round {
             operator.perform(*operation).await?;
         }
+
         if end <= Instant::now() {
             return Ok(());
         }
+
         round.retain(|operation| *operation != Operation::ChangeCa);
     }
 }
@@ -131,5 +138,6 @@ async fn rolling_upgrade(operator: &Operator<'_>) -> Result<()> {
         ensure!(before != after, "KV_PREVIOUS_VAULT names the current version, {after}");
         println!("upgraded a node from {before} to {after}");
     }
+
     Ok(())
 }

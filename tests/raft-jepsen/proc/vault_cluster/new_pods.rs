@@ -76,13 +76,16 @@ impl<'a> NewPods<'a> {
     async fn run_one(&self) -> Result<()> {
         let number = self.created.replace(self.created.get() + 1);
         self.existing.borrow_mut().insert(number);
+
         let login @ (label, _) = LOGINS[number % LOGINS.len()];
         let name = format!("new-{label}-{number}");
         let mut pod = pod_template(&name, login);
         pod["spec"]["restartPolicy"] = json!("Never");
+
         let installation = self.installation;
         let before = Instant::now();
         installation.pods.create(&PostParams::default(), &serde_json::from_value(pod)?).await?;
+
         let application = installation.explained(&name, Application::started(installation, &name)).await?;
         self.slowest_start.set(self.slowest_start.get().max(before.elapsed()));
         installation.explained(&name, self.delete(&application)).await?;
@@ -94,13 +97,16 @@ impl<'a> NewPods<'a> {
         let Installation { pods, postgres, .. } = self.installation;
         let _no_election = self.election.read().await;
         pods.delete(&application.pod, &DeleteParams::default()).await?;
+
         let is_gone = || async { Ok(pods.get_metadata_opt(&application.pod).await?.is_none().then_some(())) };
         poll_until("end of the pod", LIMIT, is_gone).await?;
+
         let vault = self.installation.administrator().await?;
         let lookup = vault.call(Method::GET, "auth/token/lookup-self", Some(&application.first_token), None).await;
         let status =
             lookup.map_or_else(|error| error.downcast().map(|error: StatusError| error.status), |_| Ok(200))?;
         ensure!(status == 403, "Vault answers {status} to the token of the deleted pod");
+
         let is_dropped = || async { Ok((!postgres.users().await?.contains(&application.first_user)).then_some(())) };
         poll_until("end of the database user", DROP_LIMIT, is_dropped).await
     }

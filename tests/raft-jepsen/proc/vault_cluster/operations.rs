@@ -70,6 +70,7 @@ impl Operator<'_> {
                     node.kill().await;
                     Ok(())
                 };
+
                 let repair = async {
                     vault.restart(node).await?;
                     vault.unseal(node).await
@@ -100,6 +101,7 @@ impl Operator<'_> {
         let before = Instant::now();
         fault.await?;
         vault.wait_until_serving(2).await?;
+
         let outage = before.elapsed();
         drop(election);
         self.new_pods.wait_for(PODS_PER_OPERATION).await?;
@@ -107,6 +109,7 @@ impl Operator<'_> {
             "  two nodes served after {outage:.1?}, and the slowest pod took {:.1?}",
             self.new_pods.take_slowest_start()
         );
+
         // A node that returns may cause another election.
         let _election = self.new_pods.election.write().await;
         repair.await?;
@@ -134,10 +137,12 @@ impl Operator<'_> {
         let Installation { vault, shell, .. } = self.installation;
         shell.one(ANNOUNCE_CA).await?;
         shell.one(WAIT_FOR_CONTROLLER).await?;
+
         for application in &self.deployments.applications {
             let has_next_ca = || async { Ok(application.cas()?.contains(vault.next_ca().trim()).then_some(())) };
             self.installation.explained(&application.pod, poll_until("new CA in ca.crt", LIMIT, has_next_ca)).await?;
         }
+
         // The manual gives older pods three minutes. Here they end sooner.
         self.new_pods.wait_for(0).await?;
         vault.change_ca().await?;

@@ -60,6 +60,7 @@ pub fn image(name: &str) -> String {
         let text = std::fs::read(&path).expect("KV_E2E_DIGESTS names a file that can be read");
         Some(serde_json::from_slice(&text).expect("KV_E2E_DIGESTS names the digests.json of `make images`"))
     });
+
     match DIGESTS.as_ref().and_then(|digests| digests[name]["manifest"].as_str()) {
         Some(digest) => format!("localhost/kubernetes-vault/{name}@{digest}"),
         None => format!("localhost/kubernetes-vault/{name}:{}", env!("CARGO_PKG_VERSION")),
@@ -106,6 +107,7 @@ impl Cluster {
         // It fails if there is a provider already.
         let _ = testbed::tls_provider().install_default();
         let nodes = if place == Place::Kind { Some(Nodes::of_ours()?) } else { None };
+
         let variable = |name: &str| std::env::var(name).with_context(|| format!("{name} is not set"));
         let address = variable("VAULT_ADDR")?;
         let ca = std::env::var("VAULT_CACERT").ok().map(std::fs::read_to_string).transpose()?;
@@ -160,6 +162,7 @@ impl Cluster {
             let namespace = object["metadata"]["namespace"].as_str().context("a manifest without a namespace")?;
             Api::namespaced_with(self.client.clone(), namespace, &resource)
         };
+
         let name = object["metadata"]["name"].as_str().context("a manifest without a name")?;
         let applied = api.patch(name, &PatchParams::apply("e2e").force(), &Patch::Apply(object)).await;
         applied.map(drop).with_context(|| format!("cannot apply {kind} {name}"))
@@ -183,6 +186,7 @@ impl Cluster {
             let pod = serde_json::to_value(pods.get(name).await?)?;
             Ok(holds(&pod).then_some(pod))
         });
+
         match found.await {
             Ok(pod) => Ok(pod),
             Err(error) => bail!("{error:#}\n{}", self.describe(namespace, name).await),
@@ -203,6 +207,7 @@ impl Cluster {
         let pods = self.pods(namespace);
         let uid = pods.get(name).await?.metadata.uid;
         pods.delete(name, parameters).await?;
+
         eventually(&format!("end of {namespace}/{name}"), LIMIT, || async {
             let left = pods.get_opt(name).await?;
             Ok(left.is_none_or(|pod| pod.metadata.uid != uid).then_some(()))
@@ -232,6 +237,7 @@ impl Cluster {
         if let Some(nodes) = &self.nodes {
             return nodes.kill(&self.pods(namespace).get(pod).await?, container).await;
         }
+
         self.pods(namespace).delete(pod, &DeleteParams::default().grace_period(0)).await?;
         Ok(())
     }
@@ -301,6 +307,7 @@ impl Cluster {
             for kind in ["phase", "initContainerStatuses", "containerStatuses"] {
                 text += &format!("{kind}: {}\n", status[kind]);
             }
+
             for container in
                 pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
             {
@@ -308,9 +315,11 @@ impl Cluster {
                 text += &format!("--- log of {}\n{}\n", container.name, tail(&log));
             }
         }
+
         for event in self.events(namespace, name).await.unwrap_or_default() {
             text += &format!("--- Event {}: {}\n", event.reason.unwrap_or_default(), event.note.unwrap_or_default());
         }
+
         text
     }
 }
@@ -333,6 +342,7 @@ where
             Ok(None) => None,
             Err(error) => Some(error),
         };
+
         if Instant::now() >= deadline {
             let message = format!("no {what} within {} s", limit.as_secs());
             return Err(match last {
@@ -340,6 +350,7 @@ where
                 None => anyhow!(message),
             });
         }
+
         tokio::time::sleep(LOOK).await;
     }
 }

@@ -44,20 +44,25 @@ impl Controller {
         let meta = json!({"name": NAME, "namespace": namespace});
         let data = json!({"addr": cluster.vault.for_pods, "token": token});
         cluster.apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "stringData": data})).await?;
+
         if plan.replicas.as_ref().is_some_and(Vec::is_empty) {
             return Ok(controller);
         }
+
         let rbac = if plan.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
         let around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
+
         // Objects that include a Service are a complete installation.
         let complete = plan.replicas.iter().flatten().any(|object| object["kind"] == "Service");
         for mut object in around.into_iter().filter(|_| !complete) {
             rename(&mut object, namespace, plan.rbac);
             cluster.apply(&object).await?;
         }
+
         let data = json!({"kubernetes-vault.yml": config.to_string(), "ca.crt": cluster.vault.ca.as_deref().unwrap_or_default()});
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data});
         cluster.apply(&map).await?;
+
         for mut object in plan.replicas.clone().map_or_else(|| Ok(vec![deployment()?]), Ok::<_, Error>)? {
             rename(&mut object, namespace, plan.rbac);
             if let Some(pod) = object.pointer_mut("/spec/template/spec") {
@@ -65,6 +70,7 @@ impl Controller {
             }
             cluster.apply(&object).await?;
         }
+
         Ok(controller)
     }
 
@@ -107,10 +113,12 @@ impl Controller {
     pub async fn logs(&self, cluster: &Cluster) -> Result<String> {
         let mut pods = self.pods(cluster).await?.into_iter().filter_map(|pod| pod.metadata.name).peekable();
         ensure!(pods.peek().is_some(), "the controller has no pod");
+
         let mut logs = String::new();
         for pod in pods {
             logs += &cluster.logs(&self.namespace, &pod, NAME).await?;
         }
+
         Ok(logs)
     }
 
@@ -158,12 +166,15 @@ pub fn rename(object: &mut Value, namespace: &str, rbac: Rbac) {
     } else {
         object["metadata"]["namespace"] = json!(namespace);
     }
+
     if kind == "ClusterRoleBinding" {
         object["roleRef"]["name"] = json!(format!("{NAME}-{namespace}"));
     }
+
     for subject in object.get_mut("subjects").and_then(Value::as_array_mut).into_iter().flatten() {
         subject["namespace"] = json!(namespace);
     }
+
     if rbac == Rbac::NoEvents
         && let Some(rules) = object.get_mut("rules").and_then(Value::as_array_mut)
     {
@@ -183,11 +194,13 @@ fn customise(pod: &mut Value, plan: &Plan) -> Result<()> {
     if !plan.init_containers.is_empty() {
         pod["initContainers"] = json!(plan.init_containers);
     }
+
     for (list, items) in [("/volumes", &plan.volumes), ("/containers/0/volumeMounts", &plan.mounts)] {
         for item in items {
             pod.pointer_mut(list).and_then(Value::as_array_mut).context(list)?.push(item.clone());
         }
     }
+
     Ok(())
 }
 
@@ -202,6 +215,7 @@ pub fn stateful_set() -> Result<Value> {
 pub fn surging_deployment() -> Result<Value> {
     let mut object = stateful_set()?;
     object["kind"] = json!("Deployment");
+
     let spec = object["spec"].as_object_mut().context("no spec")?;
     spec.remove("serviceName");
     spec.remove("podManagementPolicy");
@@ -217,6 +231,7 @@ pub fn persistent_set(path: &str) -> Result<Value> {
         |list: &mut Value| -> Option<usize> { list.as_array()?.iter().position(|item| item["name"] == "raft") };
     let volume = of_raft(&mut spec["volumes"]).context("no volume `raft`")?;
     let mount = of_raft(&mut spec["containers"][0]["volumeMounts"]).context("no mount of `raft`")?;
+
     spec["volumes"][volume] = json!({"name": "raft", "hostPath": {"path": path, "type": "DirectoryOrCreate"}});
     spec["containers"][0]["volumeMounts"][mount]["subPathExpr"] = json!("$(POD_NAME)");
     Ok(set)

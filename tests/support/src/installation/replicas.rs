@@ -171,6 +171,7 @@ impl Replicas {
                     return Ok(Some(pod));
                 }
             }
+
             Ok(None)
         });
         self.with_logs(found.await).await
@@ -184,9 +185,11 @@ impl Replicas {
             text += &self.setup.controller.logs(self.cluster()).await.unwrap_or_default();
             return Err(error.context(format!("the replicas' logs:\n{}\n", tail(&text))));
         }
+
         for file in self.log_files()? {
             text += &format!("--- {}\n{}\n", file.display(), tail(&read(&file)?));
         }
+
         Err(error.context(format!("the replicas' logs:\n{text}\n")))
     }
 
@@ -203,6 +206,7 @@ impl Replicas {
             let leaving = if pod.metadata.deletion_timestamp.is_some() { ", is being deleted" } else { "" };
             format!("{name} {uid} {}{leaving} {}\n", status.phase.unwrap_or_default(), conditions.join(" "))
         });
+
         text.collect()
     }
 
@@ -227,6 +231,7 @@ impl Replicas {
             own.drop_packets(Direction::In, peer).await?;
             own.drop_packets(Direction::Out, peer).await?;
         }
+
         Ok(())
     }
 
@@ -300,6 +305,7 @@ impl Replicas {
         for delivery in deliveries {
             *counted.entry(delivery.uid).or_default() += 1;
         }
+
         let twice: Vec<_> = counted.iter().filter(|(_, count)| **count > 1).collect();
         let checked = if logins != pods {
             Err(anyhow::anyhow!("{logins} logins for {pods} pods"))
@@ -319,6 +325,7 @@ fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<Strin
             |seen: &ReplicaStatus| format!("{}: {}, {} voters", seen.pod, seen.status["role"], seen.voters().len());
         all.iter().map(one).collect()
     };
+
     let leaders: Vec<&ReplicaStatus> = all.iter().filter(|seen| seen.leads()).collect();
     let [leader] = leaders.as_slice() else { bail!("no single leader: {:?}", shown()) };
     let node = &leader.status["node"];
@@ -327,11 +334,13 @@ fn agreed(all: &[ReplicaStatus], replicas: usize, voters: usize) -> Result<Strin
             && seen.status["cluster"] == leader.status["cluster"]
             && seen.voters() == leader.voters()
     };
+
     let present: BTreeSet<&str> = all.iter().filter_map(|seen| seen.status["node"].as_str()).collect();
     let lives = leader.voters().is_subset(&present);
     if all.len() == replicas && leader.voters().len() == voters && lives && all.iter().all(agree) {
         return Ok(leader.pod.clone());
     }
+
     bail!("not agreed: {:?}", shown())
 }
 

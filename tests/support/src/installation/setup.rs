@@ -98,14 +98,18 @@ impl Setup {
         let role_id = prepare_vault(cluster, &plan).await?;
         let token = controller_token(cluster, name).await?;
         cluster.namespace(name).await?;
+
         // With a Role, the controller runs in the namespace that it serves.
         let system = if plan.rbac == Rbac::OneNamespace { name.to_owned() } else { format!("{name}-system") };
         cluster.namespace(&system).await?;
+
         let mut vault = plan.vault.clone();
         vault["addr"] = json!("$VAULT_ADDR");
+
         if cluster.vault.ca.is_some() && vault.get("tls").is_none() {
             vault["tls"] = json!({"caCert": "/kubernetes-vault/ca.crt"});
         }
+
         // JSON is valid YAML.
         let config = json!({
             "vault": vault,
@@ -118,6 +122,7 @@ impl Setup {
             "prometheus": plan.prometheus,
             "log": {"level": "debug"},
         });
+
         let controller = Controller::apply(cluster, &plan, &system, &config, &token).await?;
         Ok(Self { cluster: cluster.clone(), name, mount: plan.mount, role_id, controller, token })
     }
@@ -156,6 +161,7 @@ impl Drop for Setup {
         if self.cluster.has_log_files() {
             return;
         }
+
         let namespaces: Api<Namespace> = Api::all(self.cluster.client.clone());
         let names = [self.name.to_owned(), self.controller.namespace.clone()];
         tokio::spawn(async move {
@@ -183,24 +189,29 @@ pub fn controller_policy(name: &str) -> String {
 async fn prepare_vault(cluster: &Cluster, plan: &Plan) -> Result<String> {
     let (vault, name, mount) = (&cluster.vault, plan.name, plan.mount);
     vault.enable_auth(mount, "approle").await?;
+
     let application = format!("path \"secret/data/{name}/*\" {{ capabilities = [\"read\"] }}");
     vault.write_policy(name, &application).await?;
     vault
         .write(&format!("secret/data/{name}/greeting"), &json!({"data": {"message": format!("hello {name}")}}))
         .await?;
+
     let role = json!({
         "token_policies": [name], "secret_id_num_uses": plan.secret_id_uses, "secret_id_ttl": "10m", "token_period": "6h",
     });
     vault.write(&format!("auth/{mount}/role/{name}"), &role).await?;
+
     let rules = if plan.policy == Policy::Full { FULL } else { MINIMAL };
     let controller = controller_policy(name);
     let rules = rules
         .replace("auth/approle/role/sample-app/", &format!("auth/{mount}/role/{name}/"))
         .replace("auth/token/roles/kubernetes-vault\"", &format!("auth/token/roles/{controller}\""));
     vault.write_policy(&controller, &(rules + &plan.rules)).await?;
+
     let definition =
         json!({"allowed_policies": [controller], "period": plan.period, "orphan": true, "renewable": true});
     vault.write(&format!("auth/token/roles/{controller}"), &definition).await?;
+
     let answer = vault.read(&format!("auth/{mount}/role/{name}/role-id")).await?;
     Ok(answer["data"]["role_id"].as_str().context("Vault's answer has no role_id")?.to_owned())
 }

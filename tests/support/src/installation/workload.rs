@@ -90,6 +90,7 @@ impl<'a> Workload<'a> {
             matches!(pod["status"]["phase"].as_str(), Some("Running" | "Succeeded"))
         });
         self.setup.with_logs(running.await).await?;
+
         let secret = format!("Read secret/data/{}/greeting:", self.setup.name);
         let found = super::cluster::eventually("secret in the application's log", super::cluster::LIMIT, || async {
             let log = cluster.logs(&self.namespace, &self.name, APP).await?;
@@ -137,8 +138,10 @@ impl<'a> Workload<'a> {
         let pod = serde_json::to_value(pod)?;
         let status = &pod["status"]["initContainerStatuses"][0];
         ensure!(status["restartCount"] == 0, "{} was restarted: {status}", self.name);
+
         let end = &status["state"]["terminated"];
         ensure!(end["exitCode"] == 0, "{} did not succeed: {status}", self.name);
+
         let message = end["message"].as_str().unwrap_or_default();
         ensure!(message.starts_with("attempt="), "{} does not name its attempt: {status}", self.name);
         Ok(())
@@ -160,6 +163,7 @@ impl<'a> Workload<'a> {
         let mut spec = sample.context("no sample")?.pointer("/spec/template/spec").context("no pod")?.clone();
         spec["initContainers"][0]["image"] = json!(image("init"));
         spec["containers"][0]["image"] = json!(image("sample-app"));
+
         if self.authenticates {
             let audience = wire::proof::audience(&self.setup.controller.namespace, super::controller::NAME);
             spec["volumes"][1]["projected"]["sources"][0]["serviceAccountToken"]["audience"] = json!(audience);
@@ -171,11 +175,14 @@ impl<'a> Workload<'a> {
                     .retain(|one| one["name"] != "identity");
             }
         }
+
         // The default of 30 s would slow down each case that deletes a pod.
         spec["terminationGracePeriodSeconds"] = json!(1);
+
         let variables = |list: &[(String, String)]| -> Vec<Value> {
             list.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
         };
+
         let env = spec["initContainers"][0]["env"].as_array_mut().context("no environment")?;
         env.retain(|variable| variable["name"] != "VAULT_ROLE_ID");
         env.push(json!({"name": "VAULT_ROLE_ID", "value": self.role_id}));
@@ -184,6 +191,7 @@ impl<'a> Workload<'a> {
             {"name": "SECRET_PATH", "value": format!("secret/data/{}/greeting", self.setup.name)},
             {"name": "APPROLE_MOUNT", "value": self.setup.mount},
         ]);
+
         Ok(json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {

@@ -50,6 +50,7 @@ impl Cache {
             eprintln!("testbed: another process is getting {name}; waiting for it");
             file.lock().with_context(|| format!("cannot lock {}", path.display()))?;
         }
+
         Ok(file)
     }
 
@@ -73,6 +74,7 @@ impl Cache {
                 let _ = fs::remove_dir_all(entry.path());
             }
         }
+
         tempfile::Builder::new().prefix(&prefix).tempdir_in(&self.0).context("cannot create a temporary directory")
     }
 

@@ -32,10 +32,12 @@ pub(super) fn fetch(
         .arg("--output")
         .arg(&archive)
         .arg(url);
+
     progress::run(&mut curl, &format!("downloading {url}"), |_| {
         format!("{} MiB", fs::metadata(&archive).map_or(0, |file| file.len() >> 20))
     })
     .with_context(|| format!("cannot download {url}"))?;
+
     verify(&archive, checksum).with_context(|| format!("{url} is not the expected release"))?;
     unpack(&archive, url, &programs.collect::<Vec<_>>(), output).with_context(|| format!("cannot unpack {url}"))
 }
@@ -62,13 +64,16 @@ fn unpack(archive: &Path, url: &str, programs: &[&str], output: &Path) -> Result
             .arg("--directory")
             .arg(output)
             .args(programs);
+
         tar
     };
+
     let done = command.output().with_context(|| format!("cannot start {}", command.get_program().to_string_lossy()))?;
     // Both report programs that the archive lacks, but the caller checks for the required ones.
     if fs::read_dir(output)?.next().is_none() {
         bail!("{}", String::from_utf8_lossy(&done.stderr).trim());
     }
+
     Ok(())
 }
 
@@ -83,6 +88,7 @@ mod tests {
     fn serve(failures: &'static [u16], body: Vec<u8>, announced: usize) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/release.tar.gz", listener.local_addr().unwrap());
+
         let answer = move |status: u16, length: usize, body: &[u8]| {
             let (mut stream, _) = listener.accept().unwrap();
             let request = BufReader::new(&stream).lines().map_while(Result::ok);
@@ -90,10 +96,12 @@ mod tests {
             write!(stream, "HTTP/1.1 {status} -\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n").unwrap();
             stream.write_all(body).unwrap();
         };
+
         std::thread::spawn(move || {
             failures.iter().for_each(|status| answer(*status, 0, b""));
             answer(200, announced, &body);
         });
+
         url
     }
 
@@ -102,9 +110,11 @@ mod tests {
         fs::create_dir_all(directory.join("etcd-v1/docs")).unwrap();
         fs::write(directory.join("etcd-v1/etcd"), "the program").unwrap();
         fs::write(directory.join("etcd-v1/docs/etcd.md"), "not the program").unwrap();
+
         let archive = directory.join("release.tar.gz");
         let tar = Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(directory).arg("etcd-v1").status();
         assert!(tar.unwrap().success());
+
         let sum = Command::new("sha256sum").arg(&archive).output().unwrap();
         let sum = String::from_utf8(sum.stdout).unwrap();
         (fs::read(&archive).unwrap(), format!("sha256:{}", sum.split(' ').next().unwrap()))
@@ -140,6 +150,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let (mut body, checksum) = release(directory.path());
         body.push(0);
+
         let length = body.len();
         let url = serve(&[], body, length);
         let error = format!("{:#}", fetch_to(directory.path(), &url, &checksum).unwrap_err());

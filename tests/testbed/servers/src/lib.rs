@@ -83,10 +83,12 @@ impl Server {
             directory if directory.contains('/') => return self.in_directory(Path::new(directory)),
             version => Wanted::Version(version),
         };
+
         let releases = releases(self.name, wanted).with_context(|| self.variable.to_owned())?;
         if let Some(directory) = self.installed(&releases, &cache) {
             return Ok(directory);
         }
+
         let mut failures = Failures::default();
         self.get_first(&releases, &cache, &mut failures)?.with_context(|| {
             format!("no {} for the testbed:\n{failures}Put its programs on PATH, or remove the cause", self.name)
@@ -97,16 +99,19 @@ impl Server {
     fn newest_prebuilt(&self, cache: &Cache, takes_installed: bool) -> Result<PathBuf> {
         let mut releases = releases(self.name, Wanted::ForDemo)?;
         releases.sort_by_key(|release| Reverse(release.version));
+
         let mut failures = Failures::default();
         for sources in releases.chunk_by(|one, other| one.version == other.version) {
             if takes_installed && let Some(directory) = self.installed(sources, cache) {
                 return Ok(directory);
             }
+
             let downloads = sources.iter().filter(|release| !matches!(release.source, Source::Module(_)));
             if let Some(directory) = self.get_first(downloads, cache, &mut failures)? {
                 return Ok(directory);
             }
         }
+
         bail!(
             "no prebuilt {}:\n{failures}Remove the cause, install micromamba, or set {}=default to build it with Go",
             self.name,
@@ -134,6 +139,7 @@ impl Server {
                 directory.display()
             );
         }
+
         Ok(directory.to_owned())
     }
 
@@ -163,6 +169,7 @@ impl Server {
                 Err(error) => failures.add(release, error),
             }
         }
+
         Ok(None)
     }
 
@@ -171,16 +178,20 @@ impl Server {
         if !release.source.is_for(ARCH) || matches!(release.source, Source::Package(_)) && package::tool().is_none() {
             return Ok(None);
         }
+
         let name = release.directory();
         let _lock = cache.lock(&name)?;
+
         // Another process may have added it while this one waited for the lock.
         if let Some(directory) = cache.find(&name) {
             return Ok(Some(directory));
         }
+
         let work = cache.work_directory(&name)?;
         let work = work.path();
         let output = work.join("output");
         fs::create_dir(&output).context("cannot create a directory")?;
+
         let programs = || self.programs.iter().map(|(program, _)| *program).chain(self.extras.iter().copied());
         let what = format!("{} {} {}{}", self.name, release.version, release.source, failures.reason_for_fallback());
         match &release.source {
@@ -192,10 +203,12 @@ impl Server {
                 module::build(name, release.version, work, &output)?;
             }
         }
+
         self.check(release, &output)?;
         if !matches!(release.source, Source::Module(_)) {
             eprintln!("testbed: got {what}");
         }
+
         cache.keep(&output, &name).map(Some)
     }
 
@@ -210,6 +223,7 @@ impl Server {
                 release.version
             );
         }
+
         Ok(())
     }
 }

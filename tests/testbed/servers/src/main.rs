@@ -20,6 +20,7 @@ fn get_all() -> Result<()> {
     let kubernetes = servers::KUBERNETES.directory()?;
     let etcd = servers::ETCD.directory()?;
     let helm = servers::HELM.directory()?;
+
     let vault = servers::vault()?;
     let paths = if std::env::args().any(|argument| argument == "--programs") {
         vec![kubernetes.join("kube-apiserver"), etcd.join("etcd"), vault, helm.join("helm")]
@@ -29,5 +30,6 @@ fn get_all() -> Result<()> {
     for path in paths {
         println!("{}", path.display());
     }
+
     Ok(())
 }

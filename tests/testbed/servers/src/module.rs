@@ -63,9 +63,11 @@ pub(super) fn build(name: &str, version: Version, work: &Path, output: &Path) ->
     let module = MODULES.iter().find(|module| module.name == name).with_context(|| format!("no module {name}"))?;
     check_go()?;
     eprintln!("testbed: building {name} with Go: about {} min on two cores", module.minutes);
+
     for (file, text) in module.sources {
         fs::write(work.join(file), text).with_context(|| format!("cannot write {file}"))?;
     }
+
     let (first, others) = module.programs.split_first().context("a module without a program")?;
     let versions: String = module.version_variables.iter().map(|name| format!(" -X {name}=v{version}")).collect();
     let mut go = Command::new("go");
@@ -78,10 +80,12 @@ pub(super) fn build(name: &str, version: Version, work: &Path, output: &Path) ->
         .env("GOGC", "400")
         // Flags such as -mod=vendor are meant for the user's own modules.
         .env("GOFLAGS", "");
+
     progress::run(&mut go, &format!("building {name}"), |packages| format!("{packages} packages"))?;
     for program in others {
         symlink(first, output.join(program)).with_context(|| format!("cannot link {program}"))?;
     }
+
     Ok(())
 }
 

@@ -33,6 +33,7 @@ pub(super) fn install(
         // Keeps downloaded packages out of the user's home directory.
         .env("CONDA_PKGS_DIRS", work.join("packages"))
         .env("MAMBA_ROOT_PREFIX", work.join("root"));
+
     progress::run(&mut command, &format!("{tool} installs {}", packages.join(" ")), |_| "installing".to_owned())?;
     for program in programs {
         let installed = prefix.join("bin").join(program);
@@ -40,5 +41,6 @@ pub(super) fn install(
             std::fs::rename(&installed, output.join(program)).with_context(|| format!("cannot move {program}"))?;
         }
     }
+
     Ok(())
 }

@@ -17,6 +17,7 @@ const QUEUED_LINES: usize = 1024;
 pub(super) fn run(command: &mut Command, what: &str, progress: impl Fn(usize) -> String) -> Result<()> {
     let name = command.get_program().to_string_lossy().into_owned();
     let start = Instant::now();
+
     let mut child = command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -27,11 +28,13 @@ pub(super) fn run(command: &mut Command, what: &str, progress: impl Fn(usize) ->
     let last_lines = read_lines(stderr, |lines| {
         eprintln!("testbed: {what}: {} s, {}", start.elapsed().as_secs(), progress(lines));
     });
+
     let status = child.wait().with_context(|| format!("cannot wait for {name}"))?;
     if !status.success() {
         let output = if last_lines.is_empty() { status.to_string() } else { last_lines.join("\n") };
         bail!("{name} failed: {output}");
     }
+
     Ok(())
 }
 
@@ -45,6 +48,7 @@ fn read_lines(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<S
             }
         }
     });
+
     let mut lines = 0;
     let mut last_lines = Vec::new();
     let mut next = Instant::now() + PROGRESS_EVERY;
@@ -64,6 +68,7 @@ fn read_lines(text: impl Read + Send + 'static, report: impl Fn(usize)) -> Vec<S
             Err(RecvTimeoutError::Disconnected) => break,
         }
     }
+
     let _ = reader.join();
     // curl prints its error once for each try.
     last_lines.dedup();

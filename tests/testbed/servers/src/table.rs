@@ -111,12 +111,14 @@ pub(super) fn releases(server: &str, wanted: Wanted<'_>) -> Result<Vec<Release>>
         Wanted::ForDemo => release.usage != Usage::Tested,
         Wanted::Version(version) => release.version.fits(version),
     };
+
     let mut releases: Vec<Release> = all.iter().filter(fits).cloned().collect();
     if let (Wanted::Version(wanted), []) = (wanted, &releases[..]) {
         let versions: BTreeSet<Version> = all.iter().map(|release| release.version).collect();
         let versions: Vec<String> = versions.iter().map(Version::to_string).collect();
         bail!("there is no {server} {wanted}: the versions are {}", versions.join(", "));
     }
+
     releases.sort_by_key(|Release { version, source, .. }| {
         (matches!(source, Source::Module(_)), Reverse(*version), !matches!(source, Source::Package(_)))
     });
@@ -137,12 +139,14 @@ fn row(line: &'static str) -> Result<Release> {
         ("module", []) => Source::Module(what),
         _ => bail!("{from} is not a known source, or has the wrong number of columns"),
     };
+
     let usage = match usage {
         "default" => Usage::Default,
         "demo" => Usage::Demo,
         "tested" => Usage::Tested,
         _ => bail!("{usage} is not default, demo or tested"),
     };
+
     let version = Version::parse(version).context("no version")?;
     Ok(Release { server, version, source, usage })
 }
@@ -173,6 +177,7 @@ mod tests {
         for server in ["kubernetes", "etcd", "vault", "openbao", "helm"] {
             assert!(!releases(server, Wanted::Default).unwrap().is_empty());
         }
+
         for release in rows(TABLE).unwrap() {
             if let Source::Download { url, checksum } = release.source {
                 let (name, digits) = checksum.split_once(':').unwrap();

@@ -21,17 +21,20 @@ impl Machine {
         let directory = tempfile::tempdir()?;
         let bin = directory.path().join("bin");
         fs::create_dir(&bin)?;
+
         let path = std::env::var_os("PATH").context("no PATH")?;
         for command in REAL {
             let found =
                 std::env::split_paths(&path).map(|directory| directory.join(command)).find(|file| file.is_file());
             symlink(found.context(command)?, bin.join(command))?;
         }
+
         for (command, script) in stand_ins {
             let path = bin.join(command);
             fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
             fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
         }
+
         Ok(Self(directory))
     }
 
@@ -63,6 +66,7 @@ fn each_failed_source_is_named_with_its_cause() {
     ])
     .unwrap();
     let package = "micromamba failed: The following argument was not expected: --override-channels";
+
     let (download, proxy) = ("cannot download https://dl.k8s.io/", "Could not resolve proxy: proxy.example");
     let go = "(found: none): install it from https://go.dev/dl/";
     let remedy = "Put its programs on PATH, or remove the cause";
@@ -74,6 +78,7 @@ fn each_failed_source_is_named_with_its_cause() {
             rest = &rest[at..];
         }
     }
+
     let left = fs::read_dir(machine.cache().join("servers")).unwrap().map(|entry| entry.unwrap().file_name());
     assert!(left.into_iter().all(|name| name.to_string_lossy().ends_with(".lock")));
 }
@@ -109,10 +114,12 @@ fn a_directory_of_another_user_is_named() {
 fn a_full_disk_is_named_before_anything_is_downloaded() {
     let machine = Machine::new(&[("curl", "echo used >&2; exit 1")]).unwrap();
     fs::create_dir(machine.cache()).unwrap();
+
     let mut command = Command::new("/usr/bin/unshare");
     let script = r#"/bin/mount -t tmpfs -o size=1m tmpfs "$KV_CACHE" && exec "$0""#;
     command.env_clear();
     command.args(["--user", "--map-root-user", "--mount", "/bin/sh", "-c", script, env!("CARGO_BIN_EXE_get-servers")]);
+
     let errors = machine.errors(&machine.cache(), &mut command).unwrap();
     assert!(errors.contains("MiB are free in ") && errors.contains("free space, or set KV_CACHE"), "{errors}");
     assert!(!errors.contains("used"), "{errors}");

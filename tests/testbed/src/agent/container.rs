@@ -78,25 +78,31 @@ pub(crate) async fn start(container: &Container, image: &Image, pod: PodSettings
     let directory = pod.directory.join("containers").join(&container.name).join(attempt.to_string());
     let root = directory.join("root");
     fs::create_dir_all(&root).with_context(|| format!("cannot create {}", root.display()))?;
+
     let files = Files {
         log: directory.join("log"),
         termination: directory.join("termination-log"),
         error: directory.join("start-error"),
     };
     File::create(&files.termination)?;
+
     let launch = launch(container, image, pod, &files, root);
     // Like a kubelet, creates the directory of a missing subPath.
     for bind in launch.binds.iter().filter(|bind| !bind.source.exists()) {
         fs::create_dir_all(&bind.source).with_context(|| format!("cannot create {}", bind.source.display()))?;
     }
+
     let file = directory.join("launch.json");
     fs::write(&file, serde_json::to_vec(&launch)?)?;
+
     let log = File::create(&files.log)?;
     // The running program, even if its file was replaced by a newer build.
     let program = format!("/proc/{}/exe", std::process::id());
+
     // The new process keeps the pipe open until it executes the container's program.
     let (reader, writer) = std::io::pipe().context("cannot create a pipe")?;
     let mut reader = pipe::Receiver::from_owned_fd(reader.into())?;
+
     let child = Command::new("unshare")
         .args(["--mount", "--uts", "--propagation", "private", "--", &program, CONTAINER_ARG])
         .arg(&file)
@@ -109,6 +115,7 @@ pub(crate) async fn start(container: &Container, image: &Image, pod: PodSettings
     // For kubectl.sh.
     fs::write(directory.join("pid"), child.id().unwrap_or_default().to_string())?;
     timeout(START_LIMIT, reader.read_to_end(&mut Vec::new())).await.context("the container does not start")??;
+
     let fall_back_to_logs = container.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
     Ok(Running { child, started: Time(Timestamp::now()), files, fall_back_to_logs })
 }
@@ -117,17 +124,20 @@ fn launch(container: &Container, image: &Image, pod: PodSettings<'_>, files: &Fi
     let mut environment = vec![("PATH".to_owned(), PATH.to_owned()), ("HOSTNAME".to_owned(), pod.hostname.to_owned())];
     environment.extend(image.environment.iter().cloned());
     environment.extend(pod.variables);
+
     let expanded = |text: &String| expand(text, |name| lookup(&environment, name));
     let (mut words, from_image) = match &container.command {
         Some(command) if !command.is_empty() => (command.iter().map(expanded).collect(), false),
         _ => (vec![image.entry_point()], true),
     };
+
     match &container.args {
         Some(arguments) => words.extend(arguments.iter().map(expanded)),
         // A pod's own command replaces both ENTRYPOINT and CMD.
         None if from_image => words.extend(image.arguments.iter().cloned()),
         None => {}
     }
+
     let mut words = words.into_iter();
     let message_path = container.termination_message_path.as_deref().unwrap_or(TERMINATION_LOG);
     let mut binds = vec![
@@ -137,6 +147,7 @@ fn launch(container: &Container, image: &Image, pod: PodSettings<'_>, files: &Fi
     ];
     binds.extend(image.files.iter().map(|(source, target)| bind(source, target, true)));
     binds.extend(mounts(container, pod.volumes, &expanded));
+
     let read_only_root = container.security_context.as_ref().and_then(|context| context.read_only_root_filesystem);
     Launch {
         hostname: pod.hostname.to_owned(),
@@ -190,9 +201,11 @@ impl Running {
     pub(crate) async fn wait(mut self, id: String) -> ContainerStateTerminated {
         let pid = self.child.id();
         let status = self.child.wait().await;
+
         if let Some(pid) = pid {
             signal_group(pid, Signal::KILL);
         }
+
         let code = status.as_ref().map_or(EXIT_START, exit_code);
         let start_error = fs::read_to_string(&self.files.error).unwrap_or_default();
         let reason = match code {
@@ -200,6 +213,7 @@ impl Running {
             0 => "Completed",
             _ => "Error",
         };
+
         let message = if start_error.is_empty() { self.message(code) } else { start_error };
         ContainerStateTerminated {
             container_id: Some(id),
@@ -215,10 +229,12 @@ impl Running {
     fn message(&self, code: i32) -> String {
         let mut message = fs::read(&self.files.termination).unwrap_or_default();
         message.truncate(MESSAGE_BYTES);
+
         if message.is_empty() && code != 0 && self.fall_back_to_logs {
             let log = fs::read(&self.files.log).unwrap_or_default();
             message = log[log.len().saturating_sub(FALLBACK_BYTES)..].to_vec();
         }
+
         String::from_utf8_lossy(&message).into_owned()
     }
 }
@@ -258,6 +274,7 @@ mod tests {
             volumes: &volumes,
             variables: vec![("B".into(), "2".into())],
         };
+
         let files = Files { log: "/l".into(), termination: "/t".into(), error: "/e".into() };
         launch(&container, &image, pod, &files, "/r".into())
     }

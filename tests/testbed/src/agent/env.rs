@@ -37,12 +37,14 @@ pub(crate) async fn resolve(
         } else {
             bail!("envFrom names neither a ConfigMap nor a Secret");
         };
+
         match data {
             Some(data) => values.extend(data.into_iter().map(|(key, value)| (format!("{prefix}{key}"), text(value)))),
             None if optional == Some(true) => {}
             None => bail!("envFrom: {what:?} not found"),
         }
     }
+
     // A source that our types do not know looks empty.
     let unknown = Some(EnvVarSource::default());
     let files = if container.env.iter().flatten().any(|variable| variable.value_from == unknown) {
@@ -50,6 +52,7 @@ pub(crate) async fn resolve(
     } else {
         BTreeMap::new()
     };
+
     for (index, variable) in container.env.iter().flatten().enumerate() {
         let value = match (files.get(&index), &variable.value_from) {
             (Some(file), _) => file.read(fields.pod, directory, minor_version)?,
@@ -61,6 +64,7 @@ pub(crate) async fn resolve(
             values.push((variable.name.clone(), value));
         }
     }
+
     Ok(values)
 }
 
@@ -77,6 +81,7 @@ async fn from_source(
     if let Some(reference) = &source.field_ref {
         return field(&reference.field_path, fields).map(Some);
     }
+
     let (kind, name, key, optional, data) = if let Some(source) = &source.config_map_key_ref {
         ("ConfigMap", &source.name, &source.key, source.optional, config_map(client, namespace, &source.name).await?)
     } else if let Some(source) = &source.secret_key_ref {
@@ -84,6 +89,7 @@ async fn from_source(
     } else {
         bail!("valueFrom has a type that the testbed does not support");
     };
+
     // The messages are those of a kubelet.
     match data.map(|mut data| data.remove(key)) {
         Some(Some(value)) => Ok(Some(text(value))),
@@ -135,6 +141,7 @@ pub(crate) async fn config_map(
     else {
         return Ok(None);
     };
+
     let text = object.data.into_iter().flatten().map(|(key, value)| (key, value.into_bytes()));
     let binary = object.binary_data.into_iter().flatten().map(|(key, value)| (key, value.0));
     Ok(Some(text.chain(binary).collect()))
@@ -163,6 +170,7 @@ mod tests {
             "spec": {"containers": [], "nodeName": "node"},
         }))
         .unwrap();
+
         let ips = ["10.0.0.2".to_owned()];
         let fields = Fields { pod: &pod, pod_ips: &ips, host_ip: "10.0.0.1" };
         let value = |path| field(path, &fields).unwrap();

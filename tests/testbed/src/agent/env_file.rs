@@ -38,6 +38,7 @@ pub(super) async fn references(client: &Client, pod: &Pod, container: &str) -> R
     let pods: Api<DynamicObject> = Api::namespaced_with(client.clone(), &namespace, &ApiResource::erase::<Pod>(&()));
     let stored = retry(|| pods.get(&name)).await.context("cannot read the pod")?;
     ensure!(stored.uid() == pod.uid(), "the pod was replaced");
+
     let lists = ["initContainers", "containers"].map(|list| stored.data["spec"][list].as_array());
     let container = lists.into_iter().flatten().flatten().find(|one| one["name"] == container);
     let variables = container.and_then(|container| container["env"].as_array()).into_iter().flatten();
@@ -65,6 +66,7 @@ impl FileKeyRef {
             QUOTES_SINCE_MINOR.. => Ok(parse(&text)?.remove(&self.key)),
             _ => find_unquoted(&text, &self.key),
         });
+
         match value.context("couldn't parse env file")?.filter(|value| !value.is_empty()) {
             None if !self.optional => bail!("environment variable key {:?} not found in file {path:?}", self.key),
             value => Ok(value),
@@ -97,6 +99,7 @@ fn find_unquoted(text: &str, key: &str) -> Result<Option<String>> {
             return Ok(Some(value.trim().to_owned()));
         }
     }
+
     Ok(None)
 }
 
@@ -108,14 +111,18 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>> {
     while !rest.is_empty() {
         let (name, quoted) = rest.split_once("='").context("a line does not start with NAME='")?;
         ensure!(!name.is_empty() && !name.contains(['=', ' ', '\t', '\n']), "a line does not start with NAME='");
+
         let (value, after) = quoted.split_once('\'').with_context(|| format!("{name} has no closing quote"))?;
         ensure!(!after.starts_with('#'), "{name} has no space before its comment, which Kubernetes 1.38 refuses");
+
         let after = after.trim_start_matches([' ', '\t']);
         ensure!(after.is_empty() || after.starts_with(['\n', '#']), "{name} has text after its closing quote");
         // The kubelet takes the first value, and a shell takes the last.
         ensure!(variables.insert(name.to_owned(), value.to_owned()).is_none(), "{name} is defined twice");
+
         rest = skip_comments(after);
     }
+
     Ok(variables)
 }
 
@@ -145,6 +152,7 @@ mod tests {
     fn what_the_kubelet_refuses_or_changes_is_an_error() {
         let line = |bytes: usize| format!("A='{}'\n", "x".repeat(bytes - "A=''".len()));
         assert!(parse(&line(LINE_BYTES - 1)).is_ok());
+
         let invalid = ["A=1", "A=\"1\"", "A ='1'", "A= '1'", "='1'", "A\nB='1'", "A='1", "A='1'2'", "A='1' B='2'"];
         let changed = ["A='1\r\n2'", "A='\0'", "A='1'#2", "A='1'\nA='2'", &line(LINE_BYTES)];
         for text in invalid.into_iter().chain(changed) {
@@ -166,10 +174,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let volume = directory.path().join("volume");
         fs::create_dir(&volume).unwrap();
+
         for (file, link, target) in [("volume/file", "inside", "file"), ("file", "outside", "../file")] {
             fs::write(directory.path().join(file), "A='1'\nEMPTY=''\n").unwrap();
             symlink(target, volume.join(link)).unwrap();
         }
+
         let read = |path: &str, key: &str, optional| {
             FileKeyRef { volume_name: "v".into(), path: path.into(), key: key.into(), optional }.read_in(&volume, 37)
         };

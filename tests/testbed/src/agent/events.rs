@@ -20,6 +20,7 @@ pub(crate) async fn warn(client: &Client, node: &str, pod: &Pod, reason: &str, m
         count: Some(1),
         ..Event::default()
     };
+
     let namespace = pod.metadata.namespace.as_deref().unwrap_or("default");
     let events: Api<Event> = Api::namespaced(client.clone(), namespace);
     if let Err(error) = events.create(&PostParams::default(), &event).await {

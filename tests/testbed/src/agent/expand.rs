@@ -7,11 +7,13 @@ pub(crate) fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Str
     while let Some(at) = rest.find('$') {
         result.push_str(&rest[..at]);
         rest = &rest[at + 1..];
+
         if let Some(after) = rest.strip_prefix('$') {
             result.push('$');
             rest = after;
             continue;
         }
+
         let Some((name, after)) = rest.strip_prefix('(').and_then(|inner| inner.split_once(')')) else {
             result.push('$');
             continue;
@@ -20,8 +22,10 @@ pub(crate) fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Str
             Some(value) => result.push_str(&value),
             None => result.push_str(&format!("$({name})")),
         }
+
         rest = after;
     }
+
     result.push_str(rest);
     result
 }

@@ -46,6 +46,7 @@ impl Names {
         for ip in ips {
             text.push_str(&format!("{ip} {hostname}\n"));
         }
+
         let aliases = pod.spec.iter().flat_map(|spec| spec.host_aliases.iter().flatten());
         for alias in aliases {
             text.push_str(&format!(
@@ -54,14 +55,17 @@ impl Names {
                 alias.hostnames.iter().flatten().cloned().collect::<Vec<_>>().join(" ")
             ));
         }
+
         for (ip, name) in &self.fixed {
             text.push_str(&format!("{ip} {name}\n"));
         }
+
         for (ip, name) in self.slices.values().flatten() {
             let short =
                 name.strip_suffix(&format!(".{namespace}")).map(|short| format!(" {short}")).unwrap_or_default();
             text.push_str(&format!("{ip} {name}.svc.{DOMAIN} {name}.svc {name}{short}\n"));
         }
+
         text
     }
 }
@@ -86,12 +90,14 @@ fn lines(slice: &EndpointSlice) -> Vec<(String, String)> {
     let Some(service) = slice.metadata.labels.as_ref().and_then(|labels| labels.get(SERVICE_LABEL)) else {
         return Vec::new();
     };
+
     let name = format!("{service}.{}", slice.metadata.namespace.as_deref().unwrap_or_default());
     let mut lines = Vec::new();
     for endpoint in slice.endpoints.iter() {
         if endpoint.conditions.as_ref().and_then(|conditions| conditions.ready) == Some(false) {
             continue;
         }
+
         for ip in &endpoint.addresses {
             lines.push((ip.clone(), name.clone()));
             if let Some(host) = &endpoint.hostname {
@@ -99,6 +105,7 @@ fn lines(slice: &EndpointSlice) -> Vec<(String, String)> {
             }
         }
     }
+
     lines
 }
 
@@ -121,6 +128,7 @@ mod tests {
         let mut names = Names::default();
         assert!(names.apply(&slice("10.77.0.9", true)));
         assert!(!names.apply(&slice("10.77.0.9", true)));
+
         let pod: Pod = serde_json::from_value(json!({"metadata": {"namespace": "n"}})).unwrap();
         let file = names.file_for(&pod, &["10.77.0.2".to_owned()], "p");
         assert!(file.contains("10.77.0.2 p\n"));

@@ -31,6 +31,7 @@ pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr, minor_vers
         Err(kube::Error::Api(status)) if status.code == 409 => {}
         answer => drop(answer.with_context(|| format!("cannot register node {name}"))?),
     }
+
     let now = Timestamp::now().to_string();
     let condition = |kind: &str, status: &str| json!({"type": kind, "status": status, "reason": "Testbed", "lastHeartbeatTime": now, "lastTransitionTime": now});
     let resources = json!({"cpu": "256", "memory": "1024Gi", "ephemeral-storage": "1024Gi", "pods": MAX_PODS});
@@ -50,10 +51,12 @@ pub(crate) async fn register(client: &Client, name: &str, ip: IpAddr, minor_vers
             "machineID": name, "operatingSystem": "linux", "osImage": "testbed", "systemUUID": name,
         },
     }});
+
     nodes
         .patch_status(name, &PatchParams::default(), &Patch::Merge(&status))
         .await
         .with_context(|| format!("cannot report node {name} as ready"))?;
+
     // A new node has a taint until the node controller sees it as ready, which takes seconds.
     let untainted = json!({"spec": {"taints": null}});
     nodes.patch(name, &PatchParams::default(), &Patch::Merge(&untainted)).await?;
@@ -74,6 +77,7 @@ pub(crate) async fn heartbeat(client: Client, name: String) {
                 ..LeaseSpec::default()
             }),
         };
+
         // Fails while a case has stopped the API server; the next heartbeat follows in time.
         let _ = leases.patch(&name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(&lease)).await;
     }

@@ -42,12 +42,15 @@ pub(crate) fn plan(records: &[Record], restart_policy: &str, now: Timestamp) -> 
         if record.is_final(restart_policy) {
             return plan;
         }
+
         consider(&mut plan, index, record, now);
+
         // After the start of the main containers, a restarting sidecar does not delay them.
         if !(record.kind == Kind::Sidecar && serving) {
             return plan;
         }
     }
+
     let mains = records.iter().enumerate().filter(|(_, record)| record.kind == Kind::Main);
     let mut all_done = true;
     for (index, record) in mains {
@@ -56,9 +59,11 @@ pub(crate) fn plan(records: &[Record], restart_policy: &str, now: Timestamp) -> 
             consider(&mut plan, index, record, now);
         }
     }
+
     if all_done {
         return Plan { steps: vec![Step::StopSidecars], wake: None };
     }
+
     plan
 }
 
@@ -66,6 +71,7 @@ fn consider(plan: &mut Plan, index: usize, record: &Record, now: Timestamp) {
     if record.is_running() {
         return;
     }
+
     match record.due {
         Some(due) if due > now => {
             if matches!(record.state, State::Terminated(_)) {
@@ -84,11 +90,13 @@ pub(crate) fn ended(record: &mut Record, end: ContainerStateTerminated, base: Du
     if finished.duration_since(started).unsigned_abs() >= STEADY {
         record.crashes = 0;
     }
+
     // As with a kubelet, the first restart has no delay.
     let delay = match record.crashes {
         0 => Duration::ZERO,
         crashes => base * 2_u32.saturating_pow(crashes - 1).min(MAX_FACTOR),
     };
+
     record.crashes += 1;
     record.due = Some(finished.saturating_add(delay).unwrap_or(finished));
     record.started = false;
@@ -134,13 +142,17 @@ mod tests {
     fn init_containers_run_one_after_another() {
         let mut records = pod();
         assert_eq!(plan(&records, "Always", at(0)).steps, [Step::Start(0)]);
+
         run(&mut records[0]);
         assert_eq!(plan(&records, "Always", at(0)), Plan::default());
+
         ended(&mut records[0], end(0, 1), BASE);
         assert_eq!(plan(&records, "Always", at(1)).steps, [Step::Start(1)]);
+
         run(&mut records[1]);
         records[1].started = false;
         assert_eq!(plan(&records, "Always", at(1)), Plan::default());
+
         records[1].started = true;
         assert_eq!(plan(&records, "Always", at(1)).steps, [Step::Start(2)]);
     }
@@ -151,9 +163,11 @@ mod tests {
         run(&mut records[0]);
         ended(&mut records[0], end(1, 5), BASE);
         assert_eq!(plan(&records, "Always", at(5)).steps, [Step::Start(0)]);
+
         ended(&mut records[0], end(1, 6), BASE);
         let waiting = plan(&records, "Always", at(6));
         assert_eq!((waiting.steps.as_slice(), waiting.wake), ([Step::BackOff(0)].as_slice(), Some(at(16))));
+
         ended(&mut records[0], end(1, 16), BASE);
         assert_eq!(plan(&records, "Always", at(16)).wake, Some(at(36)));
         assert_eq!(plan(&records, "Always", at(36)).steps, [Step::Start(0)]);

@@ -98,6 +98,7 @@ impl PodTask {
             Some("Always") => Kind::Sidecar,
             _ => Kind::Init,
         };
+
         let image = |container: &Container| container.image.clone().unwrap_or_default();
         let records: Vec<Record> = inits
             .iter()
@@ -106,6 +107,7 @@ impl PodTask {
             .collect();
         let (sender, receiver) = mpsc::channel(MESSAGES);
         let uid = pod.metadata.uid.clone().unwrap_or_default();
+
         Self {
             directory: context.directory.join("pods").join(&uid),
             hostname: spec.hostname.or_else(|| pod.metadata.name.clone()).unwrap_or_default(),
@@ -141,6 +143,7 @@ impl PodTask {
         self.refuse_unknown_fields().await;
         self.warn_about_run_as_user();
         self.restart_rules = self.read_restart_rules().await;
+
         while !self.gone {
             if self.pod.metadata.deletion_timestamp.is_some() {
                 self.end(&mut updates).await;
@@ -150,11 +153,13 @@ impl PodTask {
                 self.restart_all(&mut updates).await;
                 continue;
             }
+
             let written = self.publish().await;
             let (changed, wake) = if self.failure.is_some() { (false, FOREVER) } else { self.advance().await };
             if changed {
                 continue;
             }
+
             let wake = if written { wake } else { wake.min(RETRY) };
             tokio::select! {
                 Some(message) = self.receiver.recv() => self.handle_message(message).await,
@@ -163,6 +168,7 @@ impl PodTask {
                 () = sleep(wake) => {}
             }
         }
+
         self.clean_up().await;
     }
 
@@ -185,6 +191,7 @@ impl PodTask {
         if unknown.is_empty() {
             return;
         }
+
         let message = format!("the testbed's kubelet does not support {}", unknown.join(", "));
         self.record_warning("UnsupportedByTestbed", &message).await;
         self.failure = Some(("UnsupportedByTestbed".to_owned(), message));
@@ -193,6 +200,7 @@ impl PodTask {
     /// Prints once that `runAsUser` is ignored: a rootless namespace has only one user id.
     fn warn_about_run_as_user(&self) {
         static SAID: Once = Once::new();
+
         let of_pod = self.pod.spec.as_ref().and_then(|spec| spec.security_context.as_ref()?.run_as_user);
         let of_containers =
             self.containers.iter().filter_map(|container| container.security_context.as_ref()?.run_as_user);
@@ -220,6 +228,7 @@ impl PodTask {
             }
             self.prepared = true;
         }
+
         let now = Timestamp::now();
         let plan = plan(&self.records, &self.restart_policy, now);
         for step in &plan.steps {
@@ -229,6 +238,7 @@ impl PodTask {
                 Step::StopSidecars => return (false, self.stop_sidecars()),
             }
         }
+
         let wake = plan.wake.map_or(FOREVER, |wake| wake.duration_since(now).unsigned_abs());
         (!plan.steps.is_empty(), wake)
     }
@@ -241,6 +251,7 @@ impl PodTask {
                 break;
             }
         }
+
         FOREVER
     }
 

@@ -45,18 +45,22 @@ pub(crate) async fn run<F>(
             Err(error) => ProbeResult::Unhealthy(format!("Startup probe failed: {error:#}")),
         };
         let unhealthy = result != ProbeResult::Started;
+
         // Fails only after the container has ended.
         let _ = sender.send(report(result)).await;
+
         if unhealthy {
             return;
         }
     }
+
     let readiness = async {
         let Some(probe) = &container.readiness_probe else {
             return;
         };
         watch_readiness(probe, &container, &target, |ready| sender.send(report(ProbeResult::Ready(ready)))).await;
     };
+
     let liveness = async {
         let Some(probe) = &container.liveness_probe else {
             return;
@@ -76,6 +80,7 @@ async fn until_settled(probe: &Probe, container: &Container, target: &Target) ->
         let Err(error) = once(probe, container, target).await else {
             return Ok(());
         };
+
         failures += 1;
         if failures >= probe.failure_threshold.unwrap_or(3) {
             return Err(error);
@@ -112,6 +117,7 @@ async fn watch_readiness<Fut: Future>(
         ticks.tick().await;
         let succeeded = once(probe, container, target).await.is_ok();
         streak = if succeeded == ready { 0 } else { streak + 1 };
+
         let wanted = if ready { probe.failure_threshold.unwrap_or(3) } else { probe.success_threshold.unwrap_or(1) };
         if streak >= wanted {
             ready = succeeded;
@@ -162,6 +168,7 @@ async fn http_get(
         IpAddr::V6(ip) => format!("[{ip}]"),
     });
     let url = format!("{scheme}://{host}:{port}/{}", path.trim_start_matches('/'));
+
     // Like a kubelet, without verification.
     let client = reqwest::Client::builder()
         .no_proxy()
@@ -172,6 +179,7 @@ async fn http_get(
     for header in action.http_headers.iter().flatten() {
         request = request.header(&header.name, &header.value);
     }
+
     let status = request.send().await.with_context(|| format!("GET {url}"))?.status();
     ensure!(status.is_success() || status.is_redirection(), "GET {url}: {status}");
     Ok(())
@@ -210,6 +218,7 @@ pub(crate) fn inside(pid: u32, command: &[String]) -> Command {
         .args(variables.map(OsStr::from_bytes))
         .args(command)
         .kill_on_drop(true);
+
     nsenter
 }
 

@@ -116,6 +116,7 @@ impl Record {
             },
             State::Terminated(end) => ContainerState { terminated: Some(end.clone()), ..ContainerState::default() },
         };
+
         ContainerStatus {
             name: self.name.clone(),
             image: self.image.clone(),
@@ -139,16 +140,19 @@ pub(crate) fn phase(records: &[Record], restart_policy: &str) -> &'static str {
     if inits.iter().any(|record| failed(&record)) {
         return "Failed";
     }
+
     let any_started = mains.iter().any(|record| record.id.is_some());
     if !any_started && !inits.iter().all(|record| record.is_initialized()) {
         return "Pending";
     }
+
     if mains.iter().any(|record| record.id.is_none()) {
         return "Pending";
     }
     if !mains.iter().all(|record| record.is_final(restart_policy)) {
         return "Running";
     }
+
     let succeeded = |record: &&Record| matches!(&record.state, State::Terminated(end) if end.exit_code == 0);
     if mains.iter().all(succeeded) { "Succeeded" } else { "Failed" }
 }
@@ -159,6 +163,7 @@ pub(crate) fn pod_status(pod: &Pod, info: &PodInfo, records: &[Record], now: &Ti
         Some(_) => "Failed",
         None => phase(records, &info.restart_policy),
     };
+
     let initialized = phase == "Running" || phase == "Succeeded" || inits.iter().all(|record| record.is_initialized());
     let mut long_running = records.iter().filter(|record| record.kind != Kind::Init);
     let ready = phase == "Running" && long_running.all(|record| record.is_running() && record.ready);
@@ -168,14 +173,17 @@ pub(crate) fn pod_status(pod: &Pod, info: &PodInfo, records: &[Record], now: &Ti
         ("Ready", ready, "ContainersNotReady"),
         ("ContainersReady", ready, "ContainersNotReady"),
     ];
+
     let old = pod.status.as_ref().and_then(|status| status.conditions.as_deref()).unwrap_or_default();
     let mut conditions: Vec<PodCondition> =
         wanted.iter().map(|(kind, yes, reason)| condition(kind, *yes, reason, old, now)).collect();
     // Keeps conditions from other components, such as the scheduler.
     conditions.extend(old.iter().filter(|c| !wanted.iter().any(|(kind, ..)| *kind == c.type_)).cloned());
+
     let statuses = |records: &[&Record]| -> Option<Vec<ContainerStatus>> {
         (!records.is_empty()).then(|| records.iter().map(|record| record.status()).collect())
     };
+
     let ips: Vec<PodIP> = info.pod_ips.iter().map(|ip| PodIP { ip: ip.to_string() }).collect();
     PodStatus {
         phase: Some(phase.to_owned()),

@@ -81,10 +81,12 @@ pub(crate) fn become_container() -> ! {
                 // If this fails, only the exit code reports the error.
                 let _ = io::Write::write_all(&mut report, format!("{error:#}").as_bytes());
             }
+
             error
         }
         Err(error) => error,
     };
+
     eprintln!("testbed: the container cannot be started: {error:#}");
     std::process::exit(EXIT_START);
 }
@@ -102,10 +104,12 @@ fn start(launch: &Launch) -> Result<std::convert::Infallible> {
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))
             .context("cannot enter the pod's network")?;
     }
+
     rustix::system::sethostname(launch.hostname.as_bytes()).context("cannot set the host name")?;
     build_root(launch)?;
     enter_root(&launch.root, launch.read_only_root)?;
     chdir(&launch.directory).with_context(|| format!("cannot enter {}", launch.directory))?;
+
     let error = Command::new(&launch.program)
         .args(&launch.arguments)
         .env_clear()
@@ -119,6 +123,7 @@ fn start(launch: &Launch) -> Result<std::convert::Infallible> {
 fn build_root(launch: &Launch) -> Result<()> {
     let root = &launch.root;
     mount("tmpfs", root, "tmpfs", MountFlags::NOSUID, Some(c"mode=0755")).context("cannot mount the root")?;
+
     for name in SYSTEM {
         let source = Path::new("/").join(name);
         match fs::read_link(&source) {
@@ -128,6 +133,7 @@ fn build_root(launch: &Launch) -> Result<()> {
             Err(_) => {}
         }
     }
+
     fs::create_dir(root.join("etc"))?;
     for name in ETC {
         let source = Path::new("/etc").join(name);
@@ -135,22 +141,27 @@ fn build_root(launch: &Launch) -> Result<()> {
             bind(&source, root, &format!("/etc/{name}"), true)?;
         }
     }
+
     fs::write(root.join("etc/hostname"), format!("{}\n", launch.hostname))?;
     // An empty file, because without one the resolver would query a name server.
     fs::write(root.join("etc/resolv.conf"), "")?;
     // As in our images. Otherwise glibc returns only the first address of a service from the hosts file.
     fs::write(root.join("etc/host.conf"), "multi on\n")?;
+
     for name in ["tmp", "run", "var", "root"] {
         fs::create_dir(root.join(name))?;
     }
+
     // A relative link, because an absolute one would point outside of the root during the setup.
     symlink("../run", root.join("var/run"))?;
     build_devices(root)?;
     bind(Path::new("/proc"), root, "/proc", false)?;
     bind(Path::new("/sys"), root, "/sys", false)?;
+
     for item in &launch.binds {
         bind(&item.source, root, &item.target, item.read_only)?;
     }
+
     Ok(())
 }
 
@@ -162,9 +173,11 @@ fn build_devices(root: &Path) -> Result<()> {
             bind(&source, root, &format!("/dev/{name}"), false)?;
         }
     }
+
     for (name, target) in [("fd", "fd"), ("stdin", "fd/0"), ("stdout", "fd/1"), ("stderr", "fd/2")] {
         symlink(format!("/proc/self/{target}"), root.join("dev").join(name))?;
     }
+
     Ok(())
 }
 
@@ -179,10 +192,12 @@ fn bind(source: &Path, root: &Path, target: &str, read_only: bool) -> Result<()>
         }
         File::options().create(true).append(true).open(&place).with_context(|| format!("cannot create {target}"))?;
     }
+
     mount_bind_recursive(source, &place).with_context(|| format!("cannot mount {} at {target}", source.display()))?;
     if read_only {
         make_read_only(&place).with_context(|| format!("cannot make {target} read-only"))?;
     }
+
     Ok(())
 }
 
@@ -202,19 +217,23 @@ fn make_read_only(place: &Path) -> Result<()> {
             flags |= mount_flag;
         }
     }
+
     mount_remount(place, flags, c"").map_err(Into::into)
 }
 
 fn enter_root(root: &Path, read_only: bool) -> Result<()> {
     chdir(root).context("cannot enter the root")?;
     pivot_root(".", ".").context("cannot change the root")?;
+
     // The old root is now mounted over the new one.
     mount_change(".", MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC)
         .context("cannot change the mount propagation of the old root")?;
     unmount(".", UnmountFlags::DETACH).context("cannot leave the old root")?;
     chdir("/").context("cannot enter the new root")?;
+
     if read_only {
         make_read_only(Path::new("/")).context("cannot make the root read-only")?;
     }
+
     Ok(())
 }

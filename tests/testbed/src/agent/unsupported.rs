@@ -81,19 +81,24 @@ pub(crate) fn unsupported(pod: &Pod) -> Vec<String> {
     if let Some(fields) = spec.as_object_mut() {
         fields.retain(|name, value| !DEFAULTS.iter().any(|(field, default)| name == field && value == default));
     }
+
     let mut found = Vec::new();
     check(&spec, "spec", POD, &mut found);
+
     for kind in ["initContainers", "containers"] {
         for (path, container) in items(&spec, "spec", kind) {
             check(container, &path, CONTAINER, &mut found);
             check(&container["lifecycle"], &format!("{path}.lifecycle"), &["preStop"], &mut found);
             check(&container["lifecycle"]["preStop"], &format!("{path}.lifecycle.preStop"), &["exec"], &mut found);
+
             for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
                 check(&container[probe], &format!("{path}.{probe}"), PROBE, &mut found);
             }
+
             for (path, mount) in items(container, &path, "volumeMounts") {
                 check(mount, &path, MOUNT, &mut found);
             }
+
             for (path, variable) in items(container, &path, "env") {
                 if variable.pointer("/valueFrom/resourceFieldRef").is_some() {
                     found.push(format!("{path}.valueFrom.resourceFieldRef"));
@@ -101,12 +106,14 @@ pub(crate) fn unsupported(pod: &Pod) -> Vec<String> {
             }
         }
     }
+
     for (path, volume) in items(&spec, "spec", "volumes") {
         check(volume, &path, VOLUME, &mut found);
         for (path, source) in items(&volume["projected"], &format!("{path}.projected"), "sources") {
             check(source, &path, SOURCE, &mut found);
         }
     }
+
     found
 }
 
@@ -155,6 +162,7 @@ mod tests {
             "containers": [{"name": "a", "lifecycle": {"postStart": {}}, "livenessProbe": {"grpc": {"port": 1}}}],
             "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
         });
+
         assert_eq!(
             refused(&spec),
             [

@@ -72,9 +72,11 @@ pub(crate) async fn write(client: &Client, fields: &Fields<'_>, directory: &Path
         if must_exist && !path.is_dir() {
             bail!("volume {}: hostPath type check failed: {} is not a directory", volume.name, path.display());
         }
+
         fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
         fill(client, fields, volume, &path).await.with_context(|| format!("volume {}", volume.name))?;
     }
+
     Ok(())
 }
 
@@ -85,6 +87,7 @@ fn token_files(pod: &Pod, directory: &Path) -> Result<Vec<TokenFile>> {
         let Some(projected) = &volume.projected else {
             continue;
         };
+
         let sources = projected.sources.iter().flatten();
         let sources = sources.filter_map(|source| source.service_account_token.clone());
         tokens.extend(sources.map(|source| TokenFile {
@@ -93,6 +96,7 @@ fn token_files(pod: &Pod, directory: &Path) -> Result<Vec<TokenFile>> {
             source,
         }));
     }
+
     Ok(tokens)
 }
 
@@ -101,6 +105,7 @@ pub(crate) fn folder(directory: &Path, volume: &Volume) -> Result<PathBuf> {
     if let Some(source) = &volume.host_path {
         return on_node(directory, source).with_context(|| format!("volume {}", volume.name));
     }
+
     let kind = if volume.empty_dir.is_some() {
         "empty-dir"
     } else if volume.config_map.is_some() {
@@ -140,6 +145,7 @@ pub(crate) fn in_agent(kubelet: &Path, path: &str) -> Result<PathBuf> {
 pub(crate) fn mount_disk(kubelet: &Path, path: &str, bytes: u64) -> Result<PathBuf> {
     let place = in_agent(kubelet, path)?;
     fs::create_dir_all(&place).with_context(|| format!("cannot create {}", place.display()))?;
+
     let options = CString::new(format!("size={bytes}"))?;
     // Not named "tmpfs", because that would look like an emptyDir in memory, which is deleted with its pod.
     mount("disk", &place, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, Some(options.as_c_str()))
@@ -154,27 +160,32 @@ async fn fill(client: &Client, fields: &Fields<'_>, volume: &Volume, path: &Path
         let mode = if source.medium.as_deref() == Some("Memory") { 0o1777 } else { 0o777 };
         fs::set_permissions(path, Permissions::from_mode(mode))?;
     }
+
     if let Some(source) = &volume.config_map {
         let data = required(config_map(client, namespace, &source.name).await?, source.optional, &source.name)?;
         let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
         write_items(path, &data, source.items.as_deref(), mode, source.optional)?;
     }
+
     if let Some(source) = &volume.secret {
         let name = source.secret_name.clone().unwrap_or_default();
         let data = required(secret(client, namespace, &name).await?, source.optional, &name)?;
         let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
         write_items(path, &data, source.items.as_deref(), mode, source.optional)?;
     }
+
     if let Some(source) = &volume.downward_api {
         let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
         write_fields(path, source.items.as_deref(), mode, fields)?;
     }
+
     if let Some(projected) = &volume.projected {
         let mode = projected.default_mode.unwrap_or(DEFAULT_MODE);
         for source in projected.sources.iter().flatten() {
             project(client, fields, source, path, mode).await?;
         }
     }
+
     Ok(())
 }
 
@@ -190,6 +201,7 @@ async fn project(
         let data = required(config_map(client, namespace, &source.name).await?, source.optional, &source.name)?;
         write_items(path, &data, source.items.as_deref(), mode, source.optional)?;
     }
+
     if let Some(source) = &source.secret {
         let data = required(secret(client, namespace, &source.name).await?, source.optional, &source.name)?;
         write_items(path, &data, source.items.as_deref(), mode, source.optional)?;
@@ -197,6 +209,7 @@ async fn project(
     if let Some(source) = &source.downward_api {
         write_fields(path, source.items.as_deref(), mode, fields)?;
     }
+
     Ok(())
 }
 
@@ -219,6 +232,7 @@ fn write_items(path: &Path, data: &Data, items: Option<&[KeyToPath]>, mode: i32,
             None => bail!("there is no key {:?}", item.key),
         }
     }
+
     Ok(())
 }
 
@@ -243,6 +257,7 @@ fn write_file(path: &Path, content: &[u8], mode: i32) -> Result<()> {
 async fn request_token(client: &Client, pod: &Pod, source: &ServiceAccountTokenProjection) -> Result<String> {
     let namespace = pod.metadata.namespace.as_deref().unwrap_or("default");
     let account = pod.spec.as_ref().and_then(|spec| spec.service_account_name.as_deref()).unwrap_or("default");
+
     let request = TokenRequest {
         spec: TokenRequestSpec {
             audiences: source.audience.iter().cloned().collect(),
@@ -256,6 +271,7 @@ async fn request_token(client: &Client, pod: &Pod, source: &ServiceAccountTokenP
         },
         ..TokenRequest::default()
     };
+
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), namespace);
     let parameters = PostParams::default();
     let answer = retry(|| accounts.create_token_request(account, &parameters, &request))
@@ -303,6 +319,7 @@ mod tests {
         };
         assert_eq!(volume("/var/lib/kv", None).unwrap(), Path::new("/k/host/var/lib/kv"));
         assert!(volume("/var/lib/kv", Some("DirectoryOrCreate")).is_ok());
+
         for (path, kind) in [("var", None), ("/a/../../etc", None), ("/run/x.sock", Some("Socket"))] {
             assert!(volume(path, kind).is_err(), "{path}");
         }

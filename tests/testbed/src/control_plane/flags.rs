@@ -80,6 +80,7 @@ pub(super) fn api_server(directory: &Path, ip: Ipv4Addr, minor: u32, options: &C
         "--allow-privileged=true".into(),
         "--profiling=false".into(),
     ];
+
     if GATED_VERSIONS.contains(&minor) {
         flags.extend(GATES.map(str::to_owned));
     }
@@ -87,12 +88,14 @@ pub(super) fn api_server(directory: &Path, ip: Ipv4Addr, minor: u32, options: &C
         // `defaultUser` of a volume, which 1.38 has by default.
         flags.push("--feature-gates=AtomicWriteVolumeUserFields=true".into());
     }
+
     if options.audit {
         flags.push(format!("--audit-policy-file={}", file("audit-policy.yaml")));
         flags.push(format!("--audit-log-path={}", file("audit.log")));
         // No rotation, because a case counts requests in one file.
         flags.push("--audit-log-maxsize=1000000".into());
     }
+
     flags.extend(options.api_server_flags.iter().cloned());
     flags
 }
@@ -113,9 +116,11 @@ pub(super) fn controller_manager(
         format!("--bind-address={}", loopback(ip)),
         "--profiling=false".into(),
     ];
+
     if options.without_type_checks && minor >= FIRST_WITH_TYPE_CHECKS {
         flags.push("--controllers=*,-validatingadmissionpolicy-status-controller".into());
     }
+
     flags.extend(CLIENT_RATE.map(str::to_owned));
     flags.extend(no_insecure_port(minor));
     flags

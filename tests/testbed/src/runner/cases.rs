@@ -143,6 +143,7 @@ impl Selection {
             Some(When::Newer) => marks.is_repeated_on_newer,
             Some(When::Updates) => marks.needs_releases,
         };
+
         is_due
             && self.alone.is_none_or(|alone| alone == marks.is_alone)
             && (self.pages.is_empty() || self.pages.iter().any(|page| marks.reads(page)))

@@ -55,6 +55,7 @@ impl<'a> Ticket<'a> {
                 self.queue.changed.notify_all();
                 return Place { ticket: self, instance };
             }
+
             self.queue.changed.wait(&mut state);
         }
     }
@@ -81,13 +82,16 @@ mod tests {
         let queue = Queue::new(2, 2);
         let [first, second, third] = [(); 3].map(|()| queue.ticket(Access::Shared).wait());
         assert_eq!([first.instance, second.instance, third.instance], [0, 0, 1]);
+
         let (exclusive, later) = (queue.ticket(Access::Exclusive), queue.ticket(Access::Shared));
         let next = || [&exclusive, &later].map(|ticket| ticket.instance_in(&queue.state.lock()));
         drop(first);
         // There is room for the later case, but it is not its turn.
         assert_eq!(next(), [None, None]);
+
         drop(third);
         assert_eq!(next(), [Some(1), None]);
+
         let (_exclusive, later) = (exclusive.wait(), later.wait());
         assert_eq!((later.instance, queue.state.lock().free.clone()), (0, vec![0, 0]));
     }

@@ -31,14 +31,17 @@ const TEMPORARY: &str = "tmp";
 pub(super) fn run() -> Result<i32> {
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL))
         .context("cannot ask for a parent-death signal")?;
+
     let mut arguments = env::args_os().skip(2);
     let pipe = arguments.next().context("the pipe's number is missing")?;
     let pipe = Path::new("/proc/self/fd").join(pipe);
     let pipe = File::open(&pipe).with_context(|| format!("cannot open {}", pipe.display()))?;
+
     // /proc still belongs to the host and shows the host's process id.
     let host_pid = fs::read_link("/proc/self").context("cannot read /proc/self")?;
     mount_private_files()?;
     network::set_up()?;
+
     let program = env::current_exe().context("cannot find the path of this program")?;
     let child = Command::new(program)
         .args(arguments)
@@ -60,6 +63,7 @@ fn follow_outer(pipe: File, program: Pid) {
             let _ = kill_process(program, signal);
         }
     }
+
     std::process::exit(EXIT_SIGNAL_BASE + Signal::KILL.as_raw());
 }
 
@@ -80,12 +84,15 @@ fn mount_private_files() -> Result<()> {
     let flags = MountFlags::NOSUID | MountFlags::NODEV;
     mount("proc", "/proc", "proc", flags | MountFlags::NOEXEC, None)
         .context("cannot mount /proc for the new process namespace")?;
+
     // NixOS needs the links in /run, so they are created again on the tmpfs.
     let links = links_in(Path::new("/run"))?;
     mount("tmpfs", "/run", "tmpfs", flags, Some(c"mode=0755")).context("cannot mount a tmpfs")?;
+
     for (path, target) in links {
         symlink(&target, &path).with_context(|| format!("cannot link {}", path.display()))?;
     }
+
     fs::create_dir_all(Path::new(ROOT).join(TEMPORARY)).context("cannot create the root")?;
     Ok(())
 }
@@ -98,5 +105,6 @@ fn links_in(directory: &Path) -> Result<Vec<(PathBuf, PathBuf)>> {
             links.push((path, target));
         }
     }
+
     Ok(links)
 }

@@ -47,8 +47,10 @@ impl VaultApi {
         let roots = Certificate::from_pem_bundle(ca.unwrap_or_default().as_bytes())?;
         let http =
             Client::builder().no_proxy().redirect(Policy::none()).timeout(CALL_LIMIT).tls_certs_only(roots).build();
+
         // The settings panic on an invalid address.
         reqwest::Url::parse(address).with_context(|| format!("{address} is not a valid address of Vault"))?;
+
         let client = VaultClient {
             http: rustify::clients::reqwest::Client::new(address, http.context("cannot create a client for Vault")?),
             middle: EndpointMiddleware { token: token.into(), version: "v1".into(), wrap: None, namespace: None },
@@ -102,12 +104,14 @@ impl VaultApi {
         if let Some(token) = token {
             request = request.header("X-Vault-Token", token);
         }
+
         if let Some(namespace) = &self.client.middle.namespace {
             request = request.header("X-Vault-Namespace", namespace);
         }
         if let Some(body) = body {
             request = request.json(body);
         }
+
         let answer = request.send().await.with_context(|| format!("{name} failed"))?;
         let status = answer.status();
         let text = answer.text().await.with_context(|| format!("{name}: the response is incomplete"))?;
@@ -115,9 +119,11 @@ impl VaultApi {
             let message = text.trim().to_owned();
             return Err(StatusError { status: status.as_u16(), request: name, message }.into());
         }
+
         if text.is_empty() {
             return Ok(Value::Null);
         }
+
         serde_json::from_str(&text).with_context(|| format!("{name}: the answer is not JSON"))
     }
 }

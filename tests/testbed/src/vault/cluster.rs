@@ -41,10 +41,12 @@ impl VaultCluster {
         let (number, directory) = sandbox::claim_directory()?;
         let ip = network::server_ip(number);
         network::add_address(ip).await?;
+
         let authority = Authority::new("testbed-vault")?;
         let next_authority = Authority::new("testbed-vault-next")?;
         let cas = authority.pem() + &next_authority.pem();
         fs::write(directory.join(BOTH_CAS), &cas)?;
+
         let tls = write_certificate(&authority, &directory, ip)?;
         let addresses = NODE_PORTS.map(|port| SocketAddr::from((ip, port)));
         let node =
@@ -52,6 +54,7 @@ impl VaultCluster {
         let nodes = addresses.into_iter().map(node).collect::<Result<Vec<_>>>()?;
         let program = sandbox::servers()?.vault;
         try_join_all(nodes.iter().map(|node| node.start(first_program.unwrap_or(&program)))).await?;
+
         let mut created = typed(sys::start_initialization(&nodes[0].api.client, 1, 1, None)).await?;
         let cluster = Self {
             nodes,
@@ -64,6 +67,7 @@ impl VaultCluster {
             unseal_key: created.keys.remove(0),
             _service: Service::start((ip, VAULT_PORT).into(), addresses.into(), seed).await?,
         };
+
         cluster.join_nodes(&created.root_token).await?;
         Ok(cluster)
     }
@@ -73,11 +77,13 @@ impl VaultCluster {
         let first = &self.active().await?.api;
         first.finish_initialization(first_token).await?;
         first.write("sys/storage/raft/autopilot/configuration", &json!({"server_stabilization_time": "1s"})).await?;
+
         let join = json!({"leader_api_addr": first.address(), "leader_ca_cert": self.ca()});
         for node in &self.nodes[1..] {
             node.api.call(Method::PUT, "sys/storage/raft/join", None, Some(&join)).await?;
             self.unseal(node).await?;
         }
+
         self.wait_until_healthy().await
     }
 
@@ -186,6 +192,7 @@ impl VaultCluster {
             Ok(self.active().await?.api.list("cubbyhole/after").await.ok().filter(Vec::is_empty))
         })
         .await?;
+
         self.wait_until_healthy().await
     }
 

@@ -38,6 +38,7 @@ impl VaultNode {
             "storage": {"raft": {"path": directory, "node_id": address}},
             "disable_mlock": true,
         });
+
         fs::create_dir(&directory)?;
         fs::write(directory.join("vault.json"), config.to_string())?;
         Ok(Self { api: VaultApi::new(&url, ROOT_TOKEN, Some(cas))?, directory, process: Mutex::new(None) })

@@ -86,6 +86,7 @@ impl VaultApi {
     /// Creates the controller's policy and token role, and returns a periodic token for `vault.token`.
     pub async fn create_controller_token(&self, policy: ControllerPolicy, role: &TokenRole) -> Result<String> {
         self.write_policy(&role.name, &controller_rules(policy, "approle", &role.name)).await?;
+
         // The typed call can only set `token_period`. Vault would then return a `period` of 0.
         let definition = json!({
             "allowed_policies": [role.name], "period": role.period, "orphan": true, "renewable": true,

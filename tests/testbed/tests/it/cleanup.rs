@@ -75,6 +75,7 @@ fn up() -> Result<(Child, Inside)> {
         if let Some((_, rest)) = line.split_once("exec --pid ") {
             init = rest.split(' ').next().map(str::to_owned);
         }
+
         if line.contains("Ctrl-C stops the testbed") {
             let init = init.context("testbed up does not say how to join it")?;
             let status = fs::read_to_string(format!("/proc/{init}/status"))?;
@@ -83,6 +84,7 @@ fn up() -> Result<(Child, Inside)> {
             return Ok((child, Inside { namespace, unshare: format!("/proc/{}", parent.trim()) }));
         }
     }
+
     anyhow::bail!("testbed up did not come up: {}", child.wait()?)
 }
 
@@ -96,6 +98,7 @@ impl Inside {
                 found.push(fs::read_to_string(path.join("comm")).unwrap_or_default().trim().to_owned());
             }
         }
+
         Ok(found)
     }
 
@@ -108,7 +111,9 @@ impl Inside {
             if left.is_empty() && !unshare {
                 return Ok(());
             }
+
             ensure!(Instant::now() < deadline, "still there: {left:?}, unshare: {unshare}");
+
             #[expect(clippy::disallowed_methods, reason = "this test has no runtime")]
             std::thread::sleep(POLL_INTERVAL);
         }

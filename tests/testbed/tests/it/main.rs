@@ -19,12 +19,15 @@ fn main() -> ExitCode {
     testbed::enter();
     let mut runner = Runner::from_args();
     let pool = Pool::new(1, CASES_AT_ONCE, bed::start);
+
     for (name, case) in cleanup::ALL {
         runner.add_without_servers(name, case);
     }
+
     for (name, case) in cases::ALL {
         let access = if name == "the_api_server_can_be_restarted" { Access::Exclusive } else { Access::Shared };
         runner.add(name, pool, access, case);
     }
+
     runner.run()
 }

@@ -18,6 +18,7 @@ async fn trace(bed: &Testbed, name: &str, since: &str, until: &str) -> Result<Ve
     let api = pods(bed);
     let stream = api.watch(&parameters, since).await?;
     pin_mut!(stream);
+
     let mut seen: Vec<(String, Value)> = Vec::new();
     loop {
         let event = timeout(LIMIT, stream.try_next()).await.with_context(|| format!("{seen:#?}"))??;
@@ -30,6 +31,7 @@ async fn trace(bed: &Testbed, name: &str, since: &str, until: &str) -> Result<Ve
         let status = serde_json::to_value(pod.status)?;
         let line = summary(kind, &status);
         let done = line.starts_with(until);
+
         // The scheduler's binding changes none of these fields.
         let news = |line: &str| line.split_once(' ').map(|(_, rest)| rest.to_owned());
         if kind != "MODIFIED" || seen.last().is_none_or(|(last, _)| news(last) != news(&line)) {
@@ -65,6 +67,7 @@ pub(super) async fn statuses(bed: &Testbed) -> Result<()> {
     let (watched, created) =
         tokio::join!(trace(bed, "order", &since, "DELETED"), async { create(bed, "order", spec).await });
     created?;
+
     let watched = watched?;
     let lines: Vec<&str> = watched.iter().map(|(line, _)| line.as_str()).collect();
     ensure!(
@@ -78,10 +81,12 @@ pub(super) async fn statuses(bed: &Testbed) -> Result<()> {
             ],
         "{lines:#?}"
     );
+
     let (running, ended) = (&watched[2].1["initContainerStatuses"][0], &watched[3].1["initContainerStatuses"][0]);
     let id = running["containerID"].as_str().unwrap_or_default();
     ensure!(id.starts_with("containerd://") && id.len() == 77, "{id}");
     ensure!(ended["containerID"] == running["containerID"], "{ended}");
+
     let terminated = &ended["state"]["terminated"];
     ensure!(terminated["message"] == "bye\n" && terminated["reason"] == "Completed", "{terminated}");
     wait_for_phase(bed, "order", "Running").await.map(drop)
@@ -90,18 +95,22 @@ pub(super) async fn statuses(bed: &Testbed) -> Result<()> {
 pub(super) async fn killed_in_place(bed: &Testbed) -> Result<()> {
     let spec = json!({"initContainers": [shell("init", "sleep 1000")], "containers": [shell("app", "sleep 1000")]});
     create(bed, "killed", spec).await?;
+
     let before = wait_for(bed, "killed", "running", |pod| init(pod)["state"]["running"].is_object()).await?;
     let kill = async { bed.node_of("default", "killed")?.signal("default", "killed", "init", Signal::KILL) };
     let (watched, killed) = tokio::join!(trace(bed, "killed", version(&before), "MODIFIED Pending ip running 1"), kill);
     killed?;
+
     let watched = watched?;
     let lines: Vec<&str> = watched.iter().map(|(line, _)| line.as_str()).collect();
     ensure!(
         lines[lines.len() - 2..] == ["MODIFIED Pending ip terminated 0", "MODIFIED Pending ip running 1"],
         "{lines:?}"
     );
+
     let after = &watched[watched.len() - 1].1;
     ensure!(after["podIP"] == before["status"]["podIP"], "the address changed");
+
     let container = &after["initContainerStatuses"][0];
     ensure!(container["containerID"] != init(&before)["containerID"], "the id did not change");
     ensure!(container["lastState"]["terminated"]["exitCode"] == 137, "{container}");
@@ -112,14 +121,17 @@ pub(super) async fn killed_in_place(bed: &Testbed) -> Result<()> {
 pub(super) async fn new_sandbox(bed: &Testbed) -> Result<()> {
     let spec = json!({"initContainers": [shell("init", "sleep 0.3")], "containers": [shell("app", "sleep 1000")]});
     create(bed, "sandbox", spec).await?;
+
     let before = wait_for_phase(bed, "sandbox", "Running").await?;
     let node = bed.node_of("default", "sandbox")?;
     let restart = node.restart_sandbox("default", "sandbox", None);
     // The pod is Running at first, so the watch begins when it comes back to Pending.
     let (watched, restarted) = tokio::join!(trace(bed, "sandbox", version(&before), "DELETED"), restart);
     restarted?;
+
     let watched = watched?;
     ensure!(watched[0].0 == "ADDED Pending ip running 1", "{watched:#?}");
+
     let status = &watched[0].1;
     ensure!(status["podIP"] != before["status"]["podIP"], "{status}");
     ensure!(status["initContainerStatuses"][0]["containerID"] != init(&before)["containerID"], "{status}");
@@ -130,13 +142,16 @@ pub(super) async fn back_off(bed: &Testbed) -> Result<()> {
     let mut failing = shell("init", "echo reason; exit 3");
     failing["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
     create(bed, "failing", json!({"initContainers": [failing], "containers": [shell("app", "true")]})).await?;
+
     let waits = |pod: &Value| init(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff";
     let pod = wait_for(bed, "failing", "CrashLoopBackOff", waits).await?;
     let last = &init(&pod)["lastState"]["terminated"];
     ensure!(last["exitCode"] == 3 && last["message"] == "reason\n", "{last}");
+
     wait_for(bed, "failing", "third restart", |pod| init(pod)["restartCount"] == 3).await?;
     let missing = json!({"containers": [{"name": "app", "image": "unknown/image:1"}]});
     create(bed, "missing", missing).await?;
+
     let waits = |pod: &Value| pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "ErrImagePull";
     wait_for(bed, "missing", "ErrImagePull", waits).await.map(drop)
 }
@@ -146,6 +161,7 @@ pub(super) async fn graceful(bed: &Testbed) -> Result<()> {
     let stubborn = shell("stubborn", "trap '' TERM; while :; do sleep 0.05; done");
     create(bed, "ending", json!({"terminationGracePeriodSeconds": 1, "containers": [polite, stubborn]})).await?;
     wait_for_phase(bed, "ending", "Running").await?;
+
     poll_until("up", LIMIT, || async { Ok(bed.logs("default", "ending", "polite")?.contains("up").then_some(())) })
         .await?;
     pods(bed).delete("ending", &DeleteParams::default()).await?;
@@ -190,6 +206,7 @@ fn sidecar(name: &str, on_sigterm: &str) -> Value {
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     create(bed, "refused", json!({"hostPID": true, "containers": [shell("app", "true")]})).await?;
     wait_for_phase(bed, "refused", "Failed").await?;
+
     let events: Api<Event> = Api::namespaced(bed.client(), "default");
     let list = events.list(&ListParams::default().fields("involvedObject.name=refused")).await?;
     let named = list.iter().any(|event| event.message.as_deref().is_some_and(|text| text.contains("spec.hostPID")));

@@ -22,6 +22,7 @@ fn storing(name: &str) -> Value {
         {"name": "empty", "mountPath": "/empty"},
         {"name": "node", "mountPath": "/node", "subPathExpr": "$(POD_NAME)"},
     ]);
+
     let volumes = json!([
         {"name": "empty", "emptyDir": {}},
         {"name": "node", "hostPath": {"path": format!("/var/lib/{name}"), "type": "DirectoryOrCreate"}},
@@ -43,21 +44,26 @@ async fn found(bed: &Testbed, name: &str) -> Result<String> {
 pub(super) async fn storage(bed: &Testbed) -> Result<()> {
     create(bed, "storing", storing("storing")).await?;
     wait_for_phase(bed, "storing", "Running").await?;
+
     let first = found(bed, "storing").await?;
     ensure!(first == "/var/lib/layer 0, /empty 0, /node 0, ", "{first}");
+
     bed.node_of("default", "storing")?.signal("default", "storing", "app", Signal::KILL)?;
     let restarted = |pod: &Value| {
         let status = &pod["status"]["containerStatuses"][0];
         status["restartCount"] == 1 && status["state"]["running"].is_object()
     };
     wait_for(bed, "storing", "restarted", restarted).await?;
+
     let second = found(bed, "storing").await?;
     ensure!(second == "/var/lib/layer 0, /empty 1, /node 1, ", "{second}");
+
     pods(bed).delete("storing", &DeleteParams::default()).await?;
     let gone = || async { Ok(pods(bed).get_opt("storing").await?.is_none().then_some(())) };
     poll_until("end of the pod", LIMIT, gone).await?;
     create(bed, "storing", storing("storing")).await?;
     wait_for_phase(bed, "storing", "Running").await?;
+
     let third = found(bed, "storing").await?;
     ensure!(third == "/var/lib/layer 0, /empty 0, /node 2, ", "{third}");
     Ok(())
@@ -104,24 +110,29 @@ pub(super) async fn stateful_set(bed: &Testbed) -> Result<()> {
     let sets: Api<StatefulSet> = Api::namespaced(bed.client(), "default");
     let set = workload("three", json!({"serviceName": "three", "podManagementPolicy": "Parallel"}));
     sets.create(&PostParams::default(), &serde_json::from_value(set)?).await?;
+
     let all = poll_until("three endpoints", LIMIT, || async {
         let found = endpoints(bed, "three").await?;
         Ok((found.len() == 3).then_some(found))
     })
     .await?;
+
     let serving = |endpoint: &Endpoint| endpoint.conditions.as_ref().and_then(|conditions| conditions.serving);
     ensure!(all.iter().all(|endpoint| serving(endpoint) == Some(false)), "{all:#?}");
+
     let node = bed.node_of("default", "three-0")?;
     poll_until("name of a replica", LIMIT, || async {
         let answer = node.exec("default", "three-0", "app", &["getent", "hosts", "three-2.three.default.svc"]).await;
         Ok(answer.is_ok_and(|answer| answer.status.success()).then_some(()))
     })
     .await?;
+
     pods(bed).delete("three-1", &DeleteParams::default()).await?;
     poll_until("a replica that is ending", LIMIT, || async {
         Ok(endpoints(bed, "three").await?.iter().any(is_terminating).then_some(()))
     })
     .await?;
+
     let replaced = |found: Vec<Endpoint>| found.len() == 3 && !found.iter().any(is_terminating);
     poll_until("its successor", LIMIT, || async { Ok(replaced(endpoints(bed, "three").await?).then_some(())) }).await?;
     sets.delete("three", &DeleteParams::default()).await?;
@@ -136,6 +147,7 @@ pub(super) async fn deployment(bed: &Testbed) -> Result<()> {
     deployments.create(&PostParams::default(), &serde_json::from_value(three)?).await?;
     poll_until("three endpoints", LIMIT, || async { Ok((endpoints(bed, "alike").await?.len() == 3).then_some(())) })
         .await?;
+
     let alike = pods(bed).list(&ListParams::default().labels("app=alike")).await?;
     let uid = |pod: &Pod| pod.metadata.uid.clone();
     let targets = endpoints(bed, "alike").await?;
@@ -143,6 +155,7 @@ pub(super) async fn deployment(bed: &Testbed) -> Result<()> {
         targets.iter().any(|endpoint| endpoint.target_ref.as_ref().and_then(|target| target.uid.clone()) == uid(pod))
     };
     ensure!(alike.iter().all(known), "{targets:#?}");
+
     deployments.delete("alike", &DeleteParams::default()).await?;
     Ok(())
 }

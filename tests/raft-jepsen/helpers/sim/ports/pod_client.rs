@@ -38,6 +38,7 @@ impl PodClient for Port {
                 return Ok(connect(&self.controller, self.by, ip, instance));
             }
         }
+
         Err(DialError::Unreachable("no answer".to_owned()))
     }
 }
@@ -64,9 +65,11 @@ impl Drop for OpenConnection {
 fn connect(controller: &Controller, by: Proposer, ip: IpAddr, instance: u64) -> Box<dyn PodConnection> {
     let mut env = controller.env.lock();
     env.ops += 1;
+
     let (connection, token) = (env.ops, env.pods.token_of(instance));
     let proven = token.as_ref().map(|token| token.pod.uid.clone());
     env.record(EventKind::Connected { n: controller.n, connection, proven });
+
     let (proof, open) = (token.map_or(Proof::None, Proof::Valid), OpenConnection(controller.env.clone(), connection));
     Box::new(SimConnection { controller: controller.clone(), by, ip, instance, proof, open })
 }
@@ -87,6 +90,7 @@ pub(crate) async fn run_calls(controller: Controller, by: Proposer, calls: Calls
                 }
             });
         }
+
         tokio::time::sleep(CALL_PAUSE).await;
     }
 }
@@ -105,6 +109,7 @@ impl PodConnection for SimConnection {
         let Self { controller, by, ip, instance, open, .. } = *self;
         let (attempt, pod) = (request.attempt.clone(), request.pod.uid.clone());
         controller.point(Point::Send, true).await;
+
         let secret = vault::number_in(request.secret.token.expose_secret());
         let sent = {
             let mut env = controller.env.lock();
@@ -116,6 +121,7 @@ impl PodConnection for SimConnection {
                 to: ip,
                 pod: pod.clone(),
             });
+
             let attempt = attempt.clone();
             env.call(controller.endpoint(), Endpoint::Apps, move |env, answer| {
                 // If the init container has ended meanwhile, the connection breaks.
@@ -124,6 +130,7 @@ impl PodConnection for SimConnection {
                 }
             })
         };
+
         controller.point(Point::Send, false).await;
         let (status, answer) = match timeout(PUSH, sent).await {
             Ok(Ok(crate::helpers::receivers::Reply { status, named, token_used })) => {
@@ -132,6 +139,7 @@ impl PodConnection for SimConnection {
             Ok(Err(_)) => (None, Answer::incomplete("the connection broke")),
             Err(_) => (None, Answer::incomplete("none in time")),
         };
+
         controller.env.lock().record(EventKind::PushEnded { n: controller.n, attempt, status });
         controller.point(Point::Answer, false).await;
         answer

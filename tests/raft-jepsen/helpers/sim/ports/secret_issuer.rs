@@ -39,26 +39,32 @@ impl SecretIssuer for Port {
             pod: request.pod.uid.clone(),
         });
         self.controller.point(Point::Wrap, true).await;
+
         let asked = {
             let mut env = self.controller.env.lock();
             env.record(EventKind::VaultAsked { n: self.controller.n, by: self.by, attempt: attempt.clone() });
+
             env.call(self.controller.endpoint(), Endpoint::Vault, move |env, answer| {
                 let takes = env.vault.takes();
                 if env.vault.sealed {
                     env.cover("Vault sealed");
                     return answer.send(env, takes, Err(VaultError::Sealed));
                 }
+
                 let now = env.now;
                 let number = env.vault.make(attempt.clone(), now);
                 env.record(EventKind::VaultIssued { attempt: attempt.clone(), accessor: vault::accessor(number) });
+
                 if env.vault.loses_this_answer() {
                     env.cover("answer lost after creation");
                     env.record(EventKind::VaultAnswerLost { attempt });
                     return answer.lose(env);
                 }
+
                 answer.send(env, takes, Ok(number));
             })
         };
+
         let number = match timeout(REQUEST, asked).await {
             Ok(Ok(answered)) => answered,
             Ok(Err(_)) => Err(VaultError::Unreachable("the connection broke".into())),
@@ -66,6 +72,7 @@ impl SecretIssuer for Port {
         }?;
         self.controller.env.lock().vault.receive(number);
         self.controller.point(Point::Wrap, false).await;
+
         Ok(WrappedSecretId {
             token: SecretString::from(format!("token-{number}")),
             creation_time: jiff::Timestamp::UNIX_EPOCH,
@@ -93,8 +100,10 @@ impl SecretIssuer for Port {
                     continue;
                 }
             }
+
             break;
         }
+
         let held = token.and_then(|token| vault::number_in(token.expose_secret()));
         if let (Revocation::LeftToExpire, Some(number)) = (how, held) {
             let mut env = self.controller.env.lock();
@@ -103,6 +112,7 @@ impl SecretIssuer for Port {
                 how = Revocation::Unwrapped;
             }
         }
+
         let done = how != Revocation::LeftToExpire;
         self.controller.env.lock().record(EventKind::Revoke { n: self.controller.n, accessor: name, done });
         how
@@ -143,6 +153,7 @@ impl Port {
                 RevokeMode::Forbidden => env.cover("destroy 403"),
                 RevokeMode::Broken => env.cover("destroy 500"),
             }
+
             let takes = env.vault.takes();
             answer.send(env, takes, how);
         });

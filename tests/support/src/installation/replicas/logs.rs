@@ -40,6 +40,7 @@ impl Replicas {
                 found.push(Delivery { at: time_of(line)?, uid: uid.to_owned(), file: file.clone() });
             }
         }
+
         found.sort_by_key(|delivery| delivery.at);
         Ok(found)
     }
@@ -66,6 +67,7 @@ impl Replicas {
                     }
                 }
             }
+
             Ok(first)
         });
         Ok(self.with_logs(found.await).await?.duration_since(since).unsigned_abs())

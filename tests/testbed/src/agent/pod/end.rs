@@ -39,6 +39,7 @@ impl PodTask {
             return;
         };
         signal(live.pid, Signal::TERM);
+
         let (sender, grace, start) = (self.sender.clone(), self.grace(), live.start);
         tokio::spawn(async move {
             sleep(grace).await;
@@ -91,6 +92,7 @@ impl PodTask {
         self.wait_for_ends(&all, Instant::now() + RESTART_GRACE, updates).await;
         self.kill_groups();
         self.wait_for_ends(&all, Instant::now() + KILL_LIMIT, updates).await;
+
         for record in &mut self.records {
             record.state = State::Waiting { reason: RESTARTING.to_owned(), message: String::new() };
             record.last = Some(ContainerStateTerminated {
@@ -98,10 +100,12 @@ impl PodTask {
                 reason: Some(RESTARTING.to_owned()),
                 ..Default::default()
             });
+
             record.crashes = 0;
             record.due = None;
             record.id = None;
         }
+
         self.restarts_all = false;
     }
 
@@ -145,6 +149,7 @@ impl PodTask {
             if !self.gone {
                 self.publish().await;
             }
+
             tokio::select! {
                 Some(message) = self.receiver.recv() => self.handle_message(message).await,
                 changed = updates.changed(), if !self.gone => {
@@ -156,17 +161,20 @@ impl PodTask {
                 () = sleep_until(deadline) => break,
             }
         }
+
         deadline
     }
 
     async fn delete_object(&self) {
         let pods: Api<Pod> = Api::namespaced(self.context.client.clone(), &self.namespace());
         let name = self.pod.metadata.name.clone().unwrap_or_default();
+
         let parameters = DeleteParams {
             grace_period_seconds: Some(0),
             preconditions: Some(Preconditions { uid: Some(self.uid.clone()), resource_version: None }),
             ..DeleteParams::default()
         };
+
         loop {
             match pods.delete(&name, &parameters).await {
                 Ok(_) => return,
@@ -183,12 +191,15 @@ impl PodTask {
     pub(super) async fn clean_up(&mut self) {
         self.kill_groups();
         self.tasks.iter().for_each(AbortHandle::abort);
+
         for live in self.live.iter().flatten() {
             live.probes.as_ref().inspect(|probes| probes.abort());
         }
+
         if let Some(network) = self.network.take() {
             network.remove().await;
         }
+
         // The volumes may contain tokens. What cannot be removed disappears with the tmpfs.
         let _ = tokio::fs::remove_dir_all(self.directory.join("volumes")).await;
         self.context.note(&self.uid, |entry| {
@@ -213,6 +224,7 @@ impl PodTask {
         if !self.prepared || self.host_network() {
             bail!("the pod has no sandbox of its own yet");
         }
+
         self.kill_groups();
         let deadline = Instant::now() + KILL_LIMIT;
         while self.any_live(&[Kind::Init, Kind::Main, Kind::Sidecar]) {
@@ -221,11 +233,14 @@ impl PodTask {
                 () = sleep_until(deadline) => bail!("the containers do not exit"),
             }
         }
+
         if let Some(network) = self.network.take() {
             network.remove().await;
         }
+
         self.network = Some(PodNetwork::create(ip.map_or_else(next_pod_ip, Ok)?, self.context.ipv6).await?);
         self.write_hosts()?;
+
         for record in &mut self.records {
             let waiting = State::Waiting { reason: "PodInitializing".to_owned(), message: String::new() };
             if let State::Terminated(end) = std::mem::replace(&mut record.state, waiting) {
@@ -234,6 +249,7 @@ impl PodTask {
             record.due = None;
             record.id = None;
         }
+
         // The status is written once the first container runs, so the state in between is not visible.
         let _ = self.advance().await;
         Ok(())

@@ -15,6 +15,7 @@ impl PodTask {
         if self.records.iter().all(|record| record.kind != Kind::Sidecar) {
             return found;
         }
+
         let pod = self.read_as_json().await;
         for (index, container) in items(&pod["spec"]["initContainers"]).enumerate() {
             for rule in items(&container["restartPolicyRules"]) {
@@ -23,6 +24,7 @@ impl PodTask {
                 }
             }
         }
+
         found
     }
 

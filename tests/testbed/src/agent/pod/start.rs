@@ -25,9 +25,11 @@ impl PodTask {
     pub(super) async fn prepare(&mut self) -> Result<()> {
         std::fs::create_dir_all(&self.directory)
             .with_context(|| format!("cannot create {}", self.directory.display()))?;
+
         if self.network.is_none() && !self.host_network() {
             self.network = Some(PodNetwork::create(self.wanted_ip()?, self.context.ipv6).await?);
         }
+
         self.write_hosts()?;
         let (ips, host_ip) = (self.ip_texts(), self.context.node_ip.to_string());
         let fields = Fields { pod: &self.pod, pod_ips: &ips, host_ip: &host_ip };
@@ -35,6 +37,7 @@ impl PodTask {
         for token in tokens {
             self.renew_token(token);
         }
+
         self.refresh_volumes(ips);
         Ok(())
     }
@@ -50,12 +53,14 @@ impl PodTask {
                 if let Ok(Err(_pod_is_gone)) = timeout(context.volume_refresh, pods.changed()).await {
                     return;
                 }
+
                 let pod = pods.borrow_and_update().clone();
                 let fields = Fields { pod: &pod, pod_ips: &ips, host_ip: &host_ip };
                 // Fails if an object was deleted; the pod keeps the old files.
                 let _ = volumes::write(&context.client, &fields, &directory).await;
             }
         });
+
         self.tasks.push(task.abort_handle());
     }
 
@@ -84,6 +89,7 @@ impl PodTask {
             entry.hostname.clone_from(&self.hostname);
             entry.hosts = Some(path.clone());
         });
+
         hosts::write(&path, &self.context.hosts_for(&self.pod, &self.ip_texts(), &self.hostname))
     }
 
@@ -109,12 +115,15 @@ impl PodTask {
         };
         let message = format!("{error:#}");
         self.record_warning("Failed", &message).await;
+
         let record = &mut self.records[index];
         let missing_image = error.is::<MissingImageError>();
         let reason = if missing_image { "ErrImagePull" } else { "CreateContainerConfigError" };
+
         if let State::Terminated(end) = &record.state {
             record.last = Some(end.clone());
         }
+
         record.state = State::Waiting { reason: reason.to_owned(), message };
         record.due = Some(Timestamp::now().saturating_add(CREATE_RETRY).unwrap_or(Timestamp::MAX));
     }
@@ -125,11 +134,13 @@ impl PodTask {
         let Some(image) = self.context.image(&name) else {
             bail!(MissingImageError(name));
         };
+
         let (ips, host_ip) = (self.ip_texts(), self.context.node_ip.to_string());
         let fields = Fields { pod: &self.pod, pod_ips: &ips, host_ip: &host_ip };
         let mut variables = self.context.cluster_variables();
         let (client, minor_version) = (&self.context.client, self.context.minor_version);
         variables.extend(resolve(client, container, &fields, &self.directory, minor_version).await?);
+
         let pod = PodSettings {
             hostname: &self.hostname,
             network: self.network.as_ref().map(|network| network.namespace.as_str()),
@@ -151,13 +162,16 @@ impl PodTask {
         if let State::Terminated(end) = &record.state {
             record.last = Some(end.clone());
         }
+
         record.starts += 1;
         record.due = None;
         record.state = State::Running { since: running.started() };
         record.started = container.startup_probe.is_none();
         record.ready = record.started && container.readiness_probe.is_none();
+
         let id = container::new_id().unwrap_or_default();
         record.id = Some(id.clone());
+
         let (start, pid, files) = (record.starts, running.pid().unwrap_or_default(), running.files());
         let name = record.name.clone();
         self.live[index] = Some(RunningContainer { start, pid, probes: self.spawn_probes(index, start, pid) });
@@ -166,6 +180,7 @@ impl PodTask {
             let logs = logs.into_iter().chain([files.log.clone()]).collect();
             entry.containers.insert(name, ContainerEntry { pid: Some(pid), id: id.clone(), logs });
         });
+
         let sender = self.sender.clone();
         tokio::spawn(async move {
             let end = running.wait(id).await;
@@ -180,6 +195,7 @@ impl PodTask {
         if any.iter().all(|probe| probe.is_none()) {
             return None;
         }
+
         let ip = self.ips().into_iter().next()?;
         let report = move |result| Message::Probed { index, start, result };
         let task = probes::run(container.clone(), Target { ip, pid }, self.sender.clone(), report);

@@ -56,9 +56,11 @@ impl PodTask {
         if self.context.statuses_are_held() {
             return false;
         }
+
         let Ok(_turn) = timeout(WRITE_LIMIT, self.context.status_writes.acquire()).await else { return false };
         let pods: Api<Pod> = Api::namespaced(self.context.client.clone(), &self.namespace());
         let name = self.pod.metadata.name.clone().unwrap_or_default();
+
         let patch = json!({"metadata": {"uid": self.uid}, "status": status});
         let parameters = PatchParams::default();
         let patch = Patch::Merge(&patch);

@@ -39,6 +39,7 @@ fn first_status_waits_without_an_address() {
     let status = status(&pod(), &[]);
     assert_eq!(status.phase.as_deref(), Some("Pending"));
     assert_eq!(status.pod_ip, None);
+
     let init = &status.init_container_statuses.unwrap()[0];
     let waiting = init.state.as_ref().unwrap().waiting.as_ref().unwrap();
     assert_eq!(waiting.reason.as_deref(), Some("PodInitializing"));
@@ -59,13 +60,17 @@ fn finished_init_container_keeps_the_pod_pending() {
     let [init, app] = pod();
     let mut init = running(init, "containerd://a");
     init.state = ended(0);
+
     let records = [init, app];
     assert_eq!(phase(&records, "Always"), "Pending");
+
     let [init, app] = records;
     let records = [init, running(app, "containerd://b")];
     assert_eq!(phase(&records, "Always"), "Running");
+
     let ready = status(&records, &["10.77.0.2"]);
     assert!(ready.init_container_statuses.unwrap()[0].ready);
+
     let conditions = ready.conditions.unwrap();
     assert!(conditions.iter().all(|condition| condition.status == "True"), "{conditions:?}");
 }
@@ -85,12 +90,14 @@ fn the_phase_follows_the_restart_policy() {
     init.state = ended(1);
     assert_eq!(phase(&[init.clone(), app.clone()], "Always"), "Pending");
     assert_eq!(phase(&[init.clone(), app.clone()], "Never"), "Failed");
+
     init.state = ended(0);
     let mut app = running(app, "b");
     app.state = ended(1);
     assert_eq!(phase(&[init.clone(), app.clone()], "Always"), "Running");
     assert_eq!(phase(&[init.clone(), app.clone()], "OnFailure"), "Running");
     assert_eq!(phase(&[init.clone(), app.clone()], "Never"), "Failed");
+
     app.state = ended(0);
     assert_eq!(phase(&[init, app], "OnFailure"), "Succeeded");
 }
@@ -115,6 +122,7 @@ fn foreign_conditions_and_transition_times_are_kept() {
     };
     let pod_object =
         Pod { status: Some(PodStatus { conditions: Some(vec![old]), ..PodStatus::default() }), ..Pod::default() };
+
     let info = PodInfo {
         host_ip: "10.76.0.2".parse().unwrap(),
         pod_ips: Vec::new(),
