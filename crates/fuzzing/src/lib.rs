@@ -59,9 +59,11 @@ fn run_mutations(seeds: &[&[u8]], property: &dyn Fn(&[u8]) -> Option<()>) {
         Ok(accepted) => accepted.is_some(),
         Err(_) => panic!("the property fails for b\"{}\"", input.escape_ascii()),
     };
+
     for seed in seeds {
         assert!(accepts(seed), "the parser rejects the seed b\"{}\"", seed.escape_ascii());
     }
+
     let mut rng = StdRng::seed_from_u64(1);
     let count = env::var("KV_MUTATIONS").map_or(MUTATIONS, |text| text.parse().expect("KV_MUTATIONS is a number"));
     let inputs = (0..count).map(|_| mutation(seeds, &mut rng));
@@ -81,6 +83,7 @@ fn mutation(seeds: &[&[u8]], rng: &mut StdRng) -> Vec<u8> {
         };
         input.splice(piece(&input, rng), replacement);
     }
+
     input
 }
 

@@ -104,6 +104,7 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
     let stdin = io::stdin();
     let output = output(flags, namespace, (!stdin.is_terminal()).then_some(&mut stdin.lock()));
     eprint!("{}", output.err);
+
     let mut stdout = io::stdout().lock();
     match stdout.write_all(output.out.as_bytes()).and_then(|()| stdout.flush()) {
         // A reader such as `head` has all that it wants.
@@ -128,25 +129,30 @@ pub(crate) fn output(flags: &Flags, namespace: Option<&str>, stdin: Option<impl 
         }
         Err(error) => return Output { out: Zeroizing::default(), err: format!("{error}\n"), code: EXIT_INPUT },
     };
+
     let findings = &report.findings;
     let has_failed = findings.errors > 0 || flags.strict && findings.advice > 0;
     if let Some(role) = &flags.policy {
         return policy_output(flags, role, &report, has_failed);
     }
+
     let result = match &report.references {
         Some(listing) => (flags.output == Format::Text).then(|| listing::table(listing).into()),
         None => flags.fix.then(|| if has_failed { Zeroizing::default() } else { manifests }),
     };
+
     let text = match flags.output {
         Format::Json => format!("{:#}\n", json!(report)),
         Format::Text if result.is_some() && findings.list.is_empty() => String::new(),
         Format::Text => findings.text(),
     };
     let mut output = Output::new(result, text, if has_failed { EXIT_ERRORS } else { EXIT_OK });
+
     // A pipeline saves the list in a file, and its log must still say what is wrong.
     if flags.references && flags.output == Format::Json && !findings.list.is_empty() {
         output.err = findings.text();
     }
+
     output
 }
 
@@ -205,6 +211,7 @@ impl Release {
         if report.findings.objects == 0 {
             return Err(ReleaseError::Empty);
         }
+
         Ok(Self {
             references: report.references.unwrap_or_default(),
             unseen: report.unseen,
@@ -237,10 +244,12 @@ fn read_and_lint(
     for path in &flags.values {
         values.add(reader.read(path))?;
     }
+
     let repaired = |inputs: &[Input]| inputs.iter().map(dialect::repaired).collect::<Vec<_>>();
     let existing = repaired(&reader.read_all(&flags.existing)?);
     let existing = Manifests::parse(&existing, Budget::default())?;
     let used = existing.used;
+
     let existing = &existing.objects(namespace)?;
     let options = Options {
         namespace,
@@ -250,6 +259,7 @@ fn read_and_lint(
         allowed_unread: &flags.allow_unread,
         lists_references: flags.references || flags.policy.is_some(),
     };
+
     let (mut report, printed) = match lint(flags, &inputs, &options) {
         // Few releases need a repair, and the search for one would parse each release twice.
         Err(InputError::At { problem: Problem::Syntax(_), .. }) => lint(flags, &repaired(&inputs), &options),
@@ -258,6 +268,7 @@ fn read_and_lint(
     if report.findings.objects == 0 {
         report.findings.add(Location::in_file(&inputs[0].name, 1), message::empty_input());
     }
+
     Ok((report, printed))
 }
 
@@ -271,6 +282,7 @@ fn lint(flags: &Flags, inputs: &[Input], options: &Options<'_>) -> Result<(Repor
             return Ok((report, Zeroizing::default()));
         }
     };
+
     let fixed = fix(inputs, options, &login)?;
     let printed = if flags.patches { patches(inputs, options, &login)?.into() } else { fixed.manifests };
     Ok((fixed.report, printed))
@@ -295,12 +307,15 @@ impl<R: Read> Reader<R> {
         } else {
             Box::new(File::open(path).map_err(failed)?)
         };
+
         let mut bytes = Zeroizing::new(Vec::new());
         let limit = INPUT_BYTES_MAX - self.bytes + 1;
         self.bytes += source.take(limit as u64).read_to_end(&mut bytes).map_err(failed)?;
+
         if self.bytes > INPUT_BYTES_MAX {
             return Err(InputError::TooLarge);
         }
+
         match str::from_utf8(&bytes) {
             Ok(text) if !text.contains('\0') => Ok(Input::new(name, dialect::without_helm_notes(text))),
             _ => Err(InputError::NotText(name)),

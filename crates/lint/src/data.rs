@@ -35,6 +35,7 @@ impl<'a> Data<'a> {
                 values.insert(key, Content::new(value, *is_base64));
             }
         }
+
         Some(Self { name: format!("{}/{}", object.kind.to_ascii_lowercase(), object.name), values })
     }
 }

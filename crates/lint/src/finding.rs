@@ -73,14 +73,17 @@ impl std::fmt::Display for Location {
         if let Some(template) = &self.template {
             write!(f, " ({template})")?;
         }
+
         match &self.object {
             Some(object) => write!(f, ": {object}, {}", self.key)?,
             None if self.key.is_empty() => {}
             None => write!(f, ": {}", self.key)?,
         }
+
         if self.line_in_value > 1 {
             write!(f, ", line {} of the value", self.line_in_value)?;
         }
+
         Ok(())
     }
 }

@@ -35,10 +35,12 @@ fn fixed_manifests_need_no_second_fix() {
             allowed_unread: &[],
             lists_references: true,
         };
+
         let login = Login { label: "approle", role: "a".to_owned() };
         let once = fix(&input(text), &options, &login).ok().filter(|fixed| fixed.report.findings.errors == 0)?;
         let count = |text: &str| parse(&input(text)[0], &mut Budget::default()).map(|all| all.len()).ok();
         assert_eq!(count(&once.manifests), count(text));
+
         let fixed = input(&once.manifests);
         let manifests = Manifests::parse(&fixed, options.used).unwrap();
         assert!(Check::start(&manifests.objects(None).unwrap(), &options).unwrap().changes.is_empty());

@@ -281,6 +281,7 @@ pub(crate) fn other_projected_sources(volume: &str, are_objects: bool) -> Messag
     } else {
         "Move the token or the downward API to a volume of its own, or use vault-secret-files."
     };
+
     error(
         "refused-pod",
         format!("The projected volume {volume} has other sources, which would get no updates."),
@@ -293,6 +294,7 @@ pub(crate) fn other_projected_sources(volume: &str, are_objects: bool) -> Messag
 pub(crate) fn unread_object(name: &str) -> Message {
     let cause = "No pod in these manifests reads this object. A program that reads it from the API server gets the \
                  reference as text.";
+
     let remedy = format!(
         "Remove the reference, and give the chart {REAL_SECRET}. If a labelled pod of other manifests resolves it, or \
          nothing reads it, give the object {IGNORE}, or run lint with --allow-unread {}.",
@@ -445,6 +447,7 @@ pub(crate) fn unchecked_pod(failure: Failure) -> Message {
         Failure::TooLarge => "the pod is too large. The API server may refuse it for the same reason".to_owned(),
         Failure::OutOfTime => format!("the pods need more than {} seconds", TIME_MAX.as_secs()),
     };
+
     let remedy = "Check a pod of this template with kubectl create --dry-run=server.";
     advice("unchecked-pod", format!("lint has skipped the admission policies, because {why}."), remedy)
 }

@@ -65,6 +65,7 @@ impl<'a> Manifests<'a> {
                 root.add(&document.root, &mut objects).map_err(|offset| input.error_at(offset, Problem::NoObject))?;
             }
         }
+
         Ok(objects)
     }
 }
@@ -75,6 +76,7 @@ impl<'a> Object<'a> {
         if let yaml::Value::List(items, _) = &node.value {
             return items.iter().try_for_each(|item| self.add(item, objects));
         }
+
         let api_version = node.text_at(&["apiVersion"]).unwrap_or(self.api_version);
         let object = Self {
             node,
@@ -85,9 +87,11 @@ impl<'a> Object<'a> {
             name: ["name", "generateName"].iter().find_map(|key| node.text_at(&["metadata", key])).unwrap_or_default(),
             ..*self
         };
+
         if object.kind.is_empty() {
             return Err(node.span.start);
         }
+
         match object.kind.strip_suffix("List").filter(|_| node.pair("items").is_some()) {
             // The items of a `PodList` name no kind.
             Some(kind) => {

@@ -162,6 +162,7 @@ impl<'a> Pod<'a> {
                 description.volume_sources.extend(volume_sources(name, source));
             }
         }
+
         for container in self.containers() {
             description.mounts.extend(container.node.items_at(&["volumeMounts"]).iter().map(mount));
             description.containers.push(Container {
@@ -170,6 +171,7 @@ impl<'a> Pod<'a> {
                 variables: container.node.items_at(&["env"]).iter().map(variable).collect(),
             });
         }
+
         description
     }
 
@@ -205,6 +207,7 @@ fn volume_sources(volume: &str, node: &Node) -> Vec<VolumeSource> {
         key: key(&object, item.text_at(&["key"]), source),
         path: clean_path(item.text_at(&["path"])),
     };
+
     match source.items_at(&["items"]) {
         [] => vec![with(None)],
         items => items.iter().map(|node| with(Some(item(node)))).collect(),

@@ -67,6 +67,7 @@ pub(crate) fn search(text: &str) -> Found {
     if !mentions_vault(text) {
         return found;
     }
+
     let mut errors = Vec::new();
     let mut before = "";
     let mut pieces = text::scan(text).into_iter().peekable();
@@ -85,6 +86,7 @@ pub(crate) fn search(text: &str) -> Found {
             },
         }
     }
+
     errors.extend(text::line_without_key(text).map(|line| (line, message::malformed(Malformed::NoKey))));
     found.error = errors.into_iter().next();
     found
@@ -99,11 +101,13 @@ fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &
     let target = Target::Part { number: 0, origin: String::new(), is_in_file: false };
     let Line { source, key, options, .. } = Line::new(target, words.split_whitespace(), &pod_variable)?;
     let misplaced = options.encoding.and_then(|encoding| encoding.missing_quotes(position, quotes).err());
+
     let keeps_escapes = match options.encoding {
         Some(Encoding::Json) => text::ends_in_single_quoted_yaml(before),
         Some(Encoding::Mysql(_)) => quotes == Quotes::Single,
         _ => false,
     };
+
     let key = key.unwrap_or_default();
     Ok(Reference {
         line,

@@ -16,5 +16,6 @@ pub fn aligned(rows: &[Vec<String>]) -> String {
         text += printable(&cells.join("  ")).trim_end();
         text.push('\n');
     }
+
     text
 }

@@ -38,6 +38,7 @@ impl Values {
             }
             Ok(())
         });
+
         self.skipped.push(match &added {
             Err(InputError::At { file, line, problem }) => {
                 (Location::in_file(file, *line), message::unread_values(problem))
@@ -45,6 +46,7 @@ impl Values {
             Err(error @ InputError::NotText(file)) => (Location::in_file(file, 1), message::unread_values(error)),
             _ => return added,
         });
+
         Ok(())
     }
 }
@@ -56,12 +58,14 @@ fn merge(settings: &mut Settings, input: &Input, document: &Document) {
         if !settings.is_empty() && !is_in_list && !matches!(node.value, yaml::Value::Map(..)) {
             remove(settings, &yaml::show(path));
         }
+
         let text = node.text().unwrap_or_default();
         let found = search(text);
         if !found.references.is_empty() {
             let location = Location::in_file(&input.name, input.line_in(node, found.first_line()));
             settings.insert(yaml::show(path), Setting { location, text: text.to_owned().into(), found });
         }
+
         true
     });
 }

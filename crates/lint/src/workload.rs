@@ -19,10 +19,12 @@ pub(crate) fn pods<'a>(object: &Object<'a>) -> Vec<Pod<'a>> {
         let path = keys.iter().copied().map(Step::Key).collect();
         return Vec::from_iter(object.node.at(keys).map(|node| Pod::new(path, node, Origin::BuiltIn)));
     }
+
     // Kyverno's patterns have the shape of a pod, but create none.
     if is_data_field(object, "data") || object.group == "kyverno.io" {
         return Vec::new();
     }
+
     let is_plain = PLAIN_WORKLOADS.contains(&(object.group, object.kind));
     let mut pods = by_shape(object.node, if is_plain { Origin::PlainWorkload } else { Origin::Operator });
     pods.retain(|pod| !pod.path.is_empty() && (pod.has_label() || !object.ignores_references()));
@@ -35,14 +37,17 @@ pub(crate) fn by_shape(root: &Node, origin: Origin) -> Vec<Pod<'_>> {
         if matches!(path, [Step::Key("status" | "metadata")]) {
             return false;
         }
+
         let has_container = node.items_at(&["spec", "containers"]).iter().any(|item| item.entries().next().is_some());
         // A Prometheus has `spec.containers` too, but its labels are not those of its pods.
         let is_template = has_container && node.text_at(&["kind"]).is_none_or(|kind| kind == "Pod");
         if is_template {
             pods.push(Pod::new(path.to_vec(), node, origin));
         }
+
         !is_template
     });
+
     pods
 }
 

@@ -186,6 +186,7 @@ impl Registrar {
             labels: &[],
             in_go_version: true,
         }));
+
         self.registry.register(Box::new(collector))
     }
 
@@ -199,6 +200,7 @@ impl Registrar {
             labels: of.labels,
             in_go_version: of.in_go_version,
         });
+
         Ok(made)
     }
 }
@@ -234,9 +236,11 @@ mod tests {
         assert_eq!(combinations(&[COLOURS, SIZES]).len(), 4);
         assert_eq!(combinations(&[COLOURS])[1], ["blue"]);
         assert_eq!(combinations(&[COLOURS, POD]), [] as [Vec<&str>; 0]);
+
         let mut metrics = Registrar::default();
         metrics.counters(metric("things_total", "Things.").by(&[COLOURS, SIZES])).unwrap();
         metrics.counters(metric("pods_total", "Pods.").by(&[POD])).unwrap();
+
         let (registry, described) = metrics.finish();
         assert_eq!(registry.gather().iter().map(|family| family.get_metric().len()).collect::<Vec<_>>(), [4]);
         assert_eq!(described.len(), 2, "a metric without a series is described all the same");
@@ -256,8 +260,10 @@ mod tests {
         let (registry, _) = metrics.finish();
         age.set(None);
         assert!(registry.gather().is_empty());
+
         age.set(Some(0));
         assert_eq!(registry.gather()[0].get_metric()[0].get_gauge().get_value().to_string(), "0");
+
         age.set(None);
         assert!(registry.gather().is_empty());
     }

@@ -21,6 +21,7 @@ impl Issued {
         if !source.looks_issued() {
             return;
         }
+
         let is_bundle = source.parameters.iter().any(|(name, value)| name == "format" && value == "pem_bundle");
         let has_both = key.is_none_or(|key| is_bundle && key == CERTIFICATE);
         if has_both || matches!(key, Some(CERTIFICATE | "full_chain")) {

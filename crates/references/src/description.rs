@@ -124,11 +124,13 @@ impl Description {
             }
             object => self.add_object(object, rest)?,
         }
+
         Some(())
     }
 
     fn add_object(&mut self, object: &str, rest: &str) -> Option<()> {
         file_name(object.strip_prefix("secret/").or(object.strip_prefix("configmap/"))?)?;
+
         let (need, rest) = first_word(rest);
         let key =
             |name: &str| Key { object: object.to_owned(), name: name.to_owned(), is_optional: need == "optional" };
@@ -150,6 +152,7 @@ impl Description {
                         Some(Item { key: key(name), path: clean_path(path).filter(|path| !path.is_empty())? })
                     }
                 };
+
                 let mode = mode.parse().ok().filter(|mode| *mode <= 0o777)?;
                 self.volume_sources.push(VolumeSource {
                     volume: file_name(volume)?,
@@ -160,6 +163,7 @@ impl Description {
             }
             _ => return None,
         }
+
         Some(())
     }
 }

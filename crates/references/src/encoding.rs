@@ -117,6 +117,7 @@ fn shell(text: &str) -> String {
             _ => encoded.push(c),
         }
     }
+
     encoded
 }
 
@@ -133,6 +134,7 @@ fn mysql(text: &str, quotes: Quotes) -> String {
             _ => encoded.push(c),
         }
     }
+
     encoded
 }
 
@@ -151,6 +153,7 @@ pub fn json(text: &str) -> String {
             _ => encoded.push(c),
         }
     }
+
     encoded
 }
 
@@ -171,6 +174,7 @@ fn xml(text: &str) -> Result<String, EncodingError> {
             _ => encoded.push(c),
         }
     }
+
     Ok(encoded)
 }
 
@@ -187,6 +191,7 @@ pub fn properties(text: &str) -> String {
             _ => push_escape(&mut encoded, c),
         }
     }
+
     encoded
 }
 

@@ -9,6 +9,7 @@ fn reference() {
     fuzzing::text(&["secret/a%20b/c?version=3&namespace=t/u#k%23", "pki/issue/a?ttl=1h&common_name=*.a#key"], |text| {
         let source = parse(text).ok()?.source;
         assert_eq!(parse(&source.to_string()), Ok(Reference { source: source.clone(), key: None }));
+
         let url = format!("/v1/{}{}{}", source.namespace(), encode(&source.path), source.query());
         let url: http::Uri = url.parse().unwrap();
         assert!(url.path().split('/').skip(1).all(|segment| !matches!(segment, "" | "." | "..")));
@@ -32,6 +33,7 @@ fn text_survives_its_references() {
                 Piece::Invalid { .. } => return None,
             }
         }
+
         // An escape loses a character, and a whole value its white space.
         let is_whole = text.to_ascii_lowercase().split("vault:").next().is_some_and(|start| !start.ends_with("${"));
         assert!(joined == text || text.contains("$${vault:") || text.contains("vault%3A") || is_whole);
@@ -50,6 +52,7 @@ fn description_stays_in_its_directory() {
                 assert!(path.split('/').all(|part| !matches!(part, "" | ".") && !part.starts_with("..")));
             }
         }
+
         Some(())
     });
 }

@@ -15,5 +15,6 @@ pub fn find<T>(secret: T, key: &str, member: impl Fn(&T, &str) -> Option<T>) -> 
         object = member(&object, first)?;
         name = rest;
     }
+
     None
 }

@@ -149,6 +149,7 @@ impl Line {
     ) -> Result<Self, LineError> {
         let Reference { mut source, key } = reference::parse(words.next().unwrap_or_default())?;
         source.expand_variables(get)?;
+
         let options = Options::parse(words, &target)?;
         let converts = options.is_base64 || options.encodes();
         let is_tls = options.format == Some(Format::Tls);
@@ -165,6 +166,7 @@ impl Line {
             (Target::Directory(_), Some(_)) => return Err(LineError::DirectoryWithKey),
             _ => {}
         }
+
         Ok(Self { target, source, key, options })
     }
 
@@ -200,6 +202,7 @@ impl Options {
                 _ => return Err(LineError::Option),
             }
         }
+
         Ok(options)
     }
 

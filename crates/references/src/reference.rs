@@ -74,17 +74,20 @@ pub fn parse(text: &str) -> Result<Reference, ReferenceError> {
     if key == Some("") {
         return Err(ReferenceError::EmptyKey);
     }
+
     let (path, query) = text.split_once('?').map_or((text, None), |(path, query)| (path, Some(query)));
     let path = decode(path)?;
     if path.starts_with("vault:") || path.contains("://") {
         return Err(ReferenceError::Scheme);
     }
+
     if path.starts_with('/') {
         return Err(ReferenceError::LeadingSlash);
     }
     if !path.contains('/') {
         return Err(ReferenceError::NoMount);
     }
+
     check_path(&path, "path")?;
     let mut parameters = query.map(parameters).transpose()?.unwrap_or_default();
     let mut namespace = String::new();
@@ -95,6 +98,7 @@ pub fn parse(text: &str) -> Result<Reference, ReferenceError> {
         check_path(name, "namespace")?;
         namespace = format!("{}/", encode(name));
     }
+
     Ok(Reference { source: Source { path, parameters, namespace }, key: key.map(decode).transpose()? })
 }
 
@@ -110,11 +114,13 @@ fn parameters(query: &str) -> Result<Vec<(String, String)>, ReferenceError> {
         if name == "version" && value.parse::<std::num::NonZeroU32>().is_err() {
             return Err(ReferenceError::Version);
         }
+
         match parameters.binary_search_by(|(other, _)| other.cmp(&name)) {
             Ok(_) => return Err(ReferenceError::Repeated(name)),
             Err(index) => parameters.insert(index, (name, value)),
         }
     }
+
     Ok(parameters)
 }
 
@@ -177,6 +183,7 @@ impl Source {
         if !self.looks_issued() {
             return Ok(());
         }
+
         for (_, value) in &mut self.parameters {
             for name in POD_VARIABLES {
                 let variable = format!("$({name})");
@@ -184,10 +191,12 @@ impl Source {
                     *value = value.replace(&variable, &get(name).ok_or(ReferenceError::MissingVariable(name))?);
                 }
             }
+
             if value.contains("$(") {
                 return Err(ReferenceError::UnknownVariable);
             }
         }
+
         Ok(())
     }
 
@@ -235,6 +244,7 @@ mod tests {
             let get = |name: &str| (name != "POD_IP").then(|| name.to_lowercase());
             source.expand_variables(&get).map(|()| source.query())
         };
+
         let query = expanded("pki/issue/a?common_name=$(POD_NAME).%24(POD_NAMESPACE).svc");
         assert_eq!(query.unwrap(), "?common_name=pod_name.pod_namespace.svc");
         assert_eq!(expanded("pki/issue/a?ip_sans=$(POD_IP)"), Err(ReferenceError::MissingVariable("POD_IP")));
@@ -245,6 +255,7 @@ mod tests {
     #[test]
     fn malformed_reference_is_refused() {
         use ReferenceError as E;
+
         for (text, error) in [
             ("", E::NoMount),
             ("secret#a/b", E::NoMount),

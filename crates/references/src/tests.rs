@@ -21,6 +21,7 @@ fn in_an_object(value: &str) -> &'static str {
             Piece::Reference { .. } | Piece::Invalid { .. } => return "refused",
         }
     }
+
     verdict
 }
 

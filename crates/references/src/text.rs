@@ -134,6 +134,7 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
     if value.starts_with(">>vault:") {
         return invalid(TextError::BankVaultsWrite);
     }
+
     let (_, words) = value.split_at_checked(PREFIX.len()).filter(|(start, _)| start.eq_ignore_ascii_case(PREFIX))?;
     if !resembles_reference(words.trim_start_matches(':')) {
         return None;
@@ -142,6 +143,7 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
         let (before, after) = text.split_once("::")?;
         return Some(vec![Piece::Text(before), Piece::Text(":"), Piece::Text(after)]);
     }
+
     if is_ciphertext(words) {
         // Version 0.4.0 took a ciphertext without `/` for text, and some applications decrypt it.
         return invalid(TextError::Ciphertext).filter(|_| words.contains('/'));
@@ -149,10 +151,12 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
     if words == "login" {
         return invalid(TextError::BankVaultsLogin);
     }
+
     // A chart has joined several references.
     if words.split_once('#').is_some_and(|(_, key)| line_without_braces(key).is_some()) {
         return invalid(TextError::WithoutBraces);
     }
+
     Some(vec![Piece::Reference { line: 1, words: words.into(), position: Position::WholeValue, quotes: Quotes::None }])
 }
 
@@ -187,6 +191,7 @@ fn line_without_braces(text: &str) -> Option<usize> {
         let is_in_word = before.ends_with(|c: char| c.is_alphanumeric() || "-_./@".contains(c));
         !is_in_word && !before.ends_with("${")
     };
+
     let has_reference = |line: &str| {
         line.match_indices(PREFIX).zip(line.split(PREFIX).skip(1)).any(|((start, _), rest)| {
             let is_path = rest.starts_with(|c: char| c.is_alphanumeric() || c == '_') && !is_address(rest);
@@ -199,6 +204,7 @@ fn line_without_braces(text: &str) -> Option<usize> {
 fn inside(text: &str) -> Vec<Piece<'_>> {
     let mut pieces = Vec::new();
     let mut starts = text.match_indices(OPENING).map(|(start, _)| start).peekable();
+
     // The end of what `pieces` cover, and of what `line` has counted.
     let mut copied = 0;
     let mut counted = 0;
@@ -206,10 +212,12 @@ fn inside(text: &str) -> Vec<Piece<'_>> {
     while let Some(start) = starts.next() {
         line += text[counted..start].matches('\n').count();
         counted = start;
+
         let body = start + OPENING.len();
         let Some(words) = closed(&text[body..starts.peek().copied().unwrap_or(text.len())]).transpose() else {
             continue;
         };
+
         // As for the kubelet, `$$` stands for `$`.
         let before = &text[copied..start];
         let text_length = before.trim_end_matches('$').len();
@@ -217,9 +225,11 @@ fn inside(text: &str) -> Vec<Piece<'_>> {
         let kept_dollars = dollars / 2;
         pieces.push(Piece::Text(&before[..text_length + kept_dollars]));
         copied = start + 1;
+
         if dollars.is_multiple_of(2) {
             continue;
         }
+
         match words {
             Ok(words) => {
                 copied = body + words.len() + 1;
@@ -230,6 +240,7 @@ fn inside(text: &str) -> Vec<Piece<'_>> {
             Err(error) => pieces.push(Piece::Invalid { line, error }),
         }
     }
+
     pieces.push(Piece::Text(&text[copied..]));
     pieces
 }
@@ -248,6 +259,7 @@ fn with_context(pieces: Vec<Piece<'_>>) -> Vec<Piece<'_>> {
             Piece::Invalid { .. } => all.push(piece),
         }
     }
+
     let mut reader = quotes::Reader::default();
     // Nothing follows the last text, and most values have no other.
     for piece in all.split_last_mut().into_iter().flat_map(|(_, others)| others) {
@@ -260,6 +272,7 @@ fn with_context(pieces: Vec<Piece<'_>>) -> Vec<Piece<'_>> {
             Piece::Invalid { .. } => {}
         }
     }
+
     all
 }
 
@@ -268,6 +281,7 @@ fn split_at_url_encoded<'a>(text: &'a str, line: &mut usize, pieces: &mut Vec<Pi
     for found in url_encoded::find(text) {
         // It overlaps the last one.
         let Some(before) = text.get(copied..found.range.start) else { continue };
+
         copied = found.range.end;
         *line += before.matches('\n').count();
         pieces.push(Piece::Text(before));
@@ -281,6 +295,7 @@ fn split_at_url_encoded<'a>(text: &'a str, line: &mut usize, pieces: &mut Vec<Pi
             Err(error) => Piece::Invalid { line: *line, error },
         });
     }
+
     *line += text[copied..].matches('\n').count();
     pieces.push(Piece::Text(&text[copied..]));
 }
@@ -293,12 +308,15 @@ fn closed(body: &str) -> Result<Option<&str>, TextError> {
         depth == 0
     });
     let words = &body[..end.ok_or(TextError::Unclosed)?];
+
     // YAML may fold a long line before an option.
     let mut lines = words.split('\n').map(str::trim_start);
     let first_line = lines.next().unwrap_or_default();
+
     if !lines.all(|line| line.starts_with("encode=") || line.starts_with("decode=")) {
         return Err(TextError::Unclosed);
     }
+
     match (first_line.contains('#'), words.contains("${")) {
         (false, _) => Ok(None),
         (true, true) => Err(TextError::Nested),

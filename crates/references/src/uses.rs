@@ -53,6 +53,7 @@ fn variables(container: &Container, names: &KeyNames) -> Vec<Use> {
             by_name.insert(name, Use { key, place });
         }
     }
+
     for (index, variable) in container.variables.iter().enumerate() {
         match &variable.key {
             Some(key) if is_skipped(key, names) => {}
@@ -63,6 +64,7 @@ fn variables(container: &Container, names: &KeyNames) -> Vec<Use> {
             None => _ = by_name.remove(&variable.name),
         }
     }
+
     by_name.into_values().collect()
 }
 
@@ -71,12 +73,14 @@ fn files(description: &Description, names: &KeyNames) -> Vec<Use> {
     for mount in &description.mounts {
         mounted.entry(&mount.volume).or_default().insert(Path::new(&mount.sub_path));
     }
+
     let mut by_path = BTreeMap::new();
     for source in &description.volume_sources {
         let volume = &source.volume;
         let Some(sub_paths) = mounted.get(volume.as_str()) else { continue };
         let is_mounted = |path: &str| Path::new(path).ancestors().any(|above| sub_paths.contains(above));
         let mode = if description.has_fs_group { source.mode | FS_GROUP_MODE } else { source.mode };
+
         let items = match &source.item {
             Some(item) if is_skipped(&item.key, names) => Vec::new(),
             Some(item) => vec![(item.path.clone(), item.key.clone())],
@@ -87,6 +91,7 @@ fn files(description: &Description, names: &KeyNames) -> Vec<Use> {
             by_path.insert((volume, path), Use { key, place });
         }
     }
+
     by_path.into_values().collect()
 }
 

@@ -12,6 +12,7 @@ pub fn has_refused_notation(value: &str) -> bool {
     if resembles_reference(value.trim_start()) {
         return !value.strip_prefix("vault:").is_some_and(is_strict);
     }
+
     text::scan(value).iter().any(|piece| match piece {
         Piece::Reference { words, position, .. } => *position != Position::UrlEncoded && !is_strict(words),
         Piece::Text(_) | Piece::Invalid { .. } => false,
@@ -42,6 +43,7 @@ fn resembles_reference(value: &str) -> bool {
     let Some((prefix, rest)) = wrapped.unwrap_or(value).split_once(':') else {
         return false;
     };
+
     prefix.eq_ignore_ascii_case("vault")
         && !rest.starts_with(':')
         && !is_sentence(rest)
@@ -58,6 +60,7 @@ pub fn is_plain_sentence(value: &str) -> bool {
 fn is_sentence(after_prefix: &str) -> bool {
     let mut words: Vec<&str> = after_prefix.split_ascii_whitespace().collect();
     while words.pop_if(|word| word.starts_with("encode=") || word.starts_with("decode=")).is_some() {}
+
     let is_one_word = matches!(words.as_slice(), [word] if !word.starts_with('#'));
     let is_path_and_key = words.join(" ").split_once('#').is_some_and(|(path, key)| {
         let is_key = key.trim().starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');

@@ -95,16 +95,19 @@ impl Cluster {
                 Ok(reply) if !reply.status.is_success() => return Err(Error::List(refusal(&reply))),
                 Ok(reply) => reply,
             };
+
             // The parser's error may quote a variable.
             let invalid = |_| Error::List("the response is not a list of pods".to_owned());
             let page: Page = serde_json::from_slice(&reply.body).map_err(invalid)?;
             pods.extend(page.items.iter().flatten().filter_map(&parse));
             seen += page_size;
             next = page.metadata["continue"].as_str().unwrap_or_default().to_owned();
+
             if next.is_empty() {
                 return Ok((pods, page.metadata["resourceVersion"].as_str().unwrap_or_default().to_owned()));
             }
         }
+
         Err(Error::List(format!("there are more than {PODS_MAX}, so choose some with -n or -l")))
     }
 

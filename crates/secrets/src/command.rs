@@ -46,12 +46,14 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
         runtime.shutdown_background();
         result
     });
+
     match (&result, flags.output) {
         (Ok(report), Format::Text) => out(&report.text(flags)),
         (Ok(report), Format::Json) => out(&pretty(report)),
         (Err(error), Format::Json) => out(&pretty(&serde_json::json!({"error": with_causes(error)}))),
         (Err(_), Format::Text) => {}
     }
+
     match result.inspect_err(|error| eprintln!("{}", printable(&with_causes(error)))) {
         Ok(report) if has_passed(&report, flags) => EXIT_OK,
         Ok(_) | Err(Error::List(_) | Error::Refresh(..) | Error::Runtime(_)) => EXIT_FAILURE,
@@ -162,6 +164,7 @@ impl Command<'_> {
                 eprintln!("{progress}");
                 shown = progress;
             }
+
             if has_passed(&report, self.flags) {
                 return Ok(report);
             }
@@ -169,7 +172,9 @@ impl Command<'_> {
                 report.notes.push("No wait can prove that the remaining secrets are current.".to_owned());
                 return Ok(report);
             }
+
             begin = Instant::now() + begin.elapsed().max(PAUSE_MIN);
+
             let next_round = async {
                 sleep_until(begin).await;
                 self.of_cluster(cluster).await

@@ -91,6 +91,7 @@ fn path(text: &str) -> Result<SecretPath, String> {
     if reference.key.is_some() || !source.parameters.is_empty() {
         return Err("write only the path, such as secret/shop/db".to_owned());
     }
+
     let path = source.path.strip_suffix(name).unwrap_or(&source.path);
     Ok(SecretPath { namespace: source.namespace().to_owned(), path: references::encode(path).to_string() })
 }

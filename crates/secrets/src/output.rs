@@ -79,6 +79,7 @@ impl Report {
         let shown = |cells: [String; 6]| {
             cells.into_iter().zip(is_shown).filter_map(|(cell, is_shown)| is_shown.then_some(cell)).collect()
         };
+
         aligned(
             &[headings.map(str::to_owned)]
                 .into_iter()
@@ -101,6 +102,7 @@ impl Report {
                 names.entry(advice).or_default().insert(printable(&name));
             }
         }
+
         let remedy = |(advice, names): (Advice, BTreeSet<String>)| {
             let more = and_more(names.len().saturating_sub(NAMES_MAX));
             let shown: Vec<String> = names.into_iter().take(NAMES_MAX).collect();
@@ -146,6 +148,7 @@ fn cells(row: &Row, flags: &Flags) -> [String; 6] {
         row.secrets.iter().map(|secret| &secret.verdict).filter(|one| !is_done(one, flags) && one.path != worst.path);
     let more = and_more(others.map(|one| &one.path).collect::<BTreeSet<_>>().len());
     let path = if worst.detail.is_empty() { "" } else { worst.path.as_deref().unwrap_or("-") };
+
     [
         row.name.namespace.clone(),
         name(row),

@@ -15,6 +15,7 @@ pub fn with_causes(error: &(dyn Error + 'static)) -> String {
         }
         cause = inner.source();
     }
+
     text
 }
 

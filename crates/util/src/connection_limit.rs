@@ -37,6 +37,7 @@ impl ConnectionLimit {
         let evict = Arc::<CancellationToken>::default();
         let mut all = self.all.lock();
         all.push(Entry { from, evict: evict.clone() });
+
         if all.len() > self.max {
             let mut held: HashMap<IpAddr, usize> = HashMap::new();
             all.iter().for_each(|entry| *held.entry(entry.from).or_default() += 1);
@@ -45,6 +46,7 @@ impl ConnectionLimit {
                 all.remove(oldest).evict.cancel();
             }
         }
+
         drop(all);
         Slot { limit: self.clone(), evict }
     }
@@ -87,8 +89,10 @@ mod tests {
         assert!(!is_evicted(&kept));
         assert_eq!(flood.iter().map(is_evicted).filter(|evicted| *evicted).count(), 7);
         assert!(flood.iter().take(7).all(is_evicted), "the oldest go");
+
         let second = limit.enter(A);
         assert!(!is_evicted(&kept) && !is_evicted(&second));
+
         drop(flood);
         let more: Vec<Slot> = (0..2).map(|_| limit.enter(B)).collect();
         assert!(more.iter().all(|slot| !is_evicted(slot)), "dropped connections free their places");

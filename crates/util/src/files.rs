@@ -26,15 +26,18 @@ pub fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
         about if about.is_file() => about.len(),
         _ => return Err(io::Error::other("not a regular file")),
     };
+
     // Growing the buffer would leave copies that are not wiped.
     let mut bytes = Zeroizing::new(Vec::with_capacity(usize::try_from(size.min(BYTES_MAX)).unwrap_or_default() + 1));
     File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+
     if bytes.len() as u64 > BYTES_MAX {
         return Err(io::Error::other(format!("larger than {BYTES_MAX} bytes")));
     }
     if bytes.starts_with(BYTE_ORDER_MARK) {
         bytes.drain(..BYTE_ORDER_MARK.len());
     }
+
     Ok(bytes)
 }
 
@@ -68,6 +71,7 @@ impl WatchedFiles {
                 Err(_) => context.update(&[1]),
             }
         }
+
         let now = context.finish().as_ref().try_into().ok();
         let changed = now != self.seen;
         self.seen = now;
@@ -93,12 +97,16 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         fs::write(path("one"), "1").unwrap();
+
         let mut watched = WatchedFiles::new([path("one"), path("two")]);
         assert!(!watched.changed());
+
         fs::write(path("two"), "").unwrap();
         assert!(watched.changed(), "a new file");
+
         fs::write(path("one"), "2").unwrap();
         assert!(watched.changed());
+
         fs::remove_file(path("two")).unwrap();
         assert!(watched.changed(), "a removed file");
         assert!(!watched.changed());
@@ -113,8 +121,10 @@ mod tests {
             fs::create_dir(path(version)).unwrap();
             fs::write(path(version).join("tls.crt"), content).unwrap();
         }
+
         std::os::unix::fs::symlink("v1", path("..data")).unwrap();
         std::os::unix::fs::symlink("..data/tls.crt", path("tls.crt")).unwrap();
+
         let mut watched = WatchedFiles::new([path("tls.crt")]);
         std::os::unix::fs::symlink("v2", path("..data_tmp")).unwrap();
         fs::rename(path("..data_tmp"), path("..data")).unwrap();

@@ -31,10 +31,12 @@ impl<K: Eq + Hash> LogLimit<K> {
     pub fn admit(&self, cause: impl Into<K>) -> Option<u64> {
         let cause = cause.into();
         let now = Instant::now();
+
         let mut logged = self.logged.lock();
         if logged.len() >= MAX_REMEMBERED && !logged.contains_key(&cause) {
             logged.clear();
         }
+
         match logged.entry(cause) {
             Entry::Vacant(unknown) => {
                 unknown.insert((now, 0));
@@ -46,6 +48,7 @@ impl<K: Eq + Hash> LogLimit<K> {
                     *omitted += 1;
                     return None;
                 }
+
                 *last = now;
                 Some(std::mem::take(omitted))
             }
@@ -64,6 +67,7 @@ mod tests {
         assert_eq!(limit.admit("gone"), None);
         assert_eq!(limit.admit("gone"), None);
         assert_eq!(limit.admit("refused"), Some(0), "another cause has its own limit");
+
         tokio::time::advance(LOG_EVERY).await;
         assert_eq!(limit.admit("gone"), Some(2));
         assert_eq!(limit.admit("gone"), None);

@@ -85,12 +85,15 @@ pub fn wrap(lead: &str, text: &str) -> String {
             line = " ".repeat(chars(lead));
             at_line_start = true;
         }
+
         if !at_line_start {
             line.push(' ');
         }
+
         line += word;
         at_line_start = false;
     }
+
     lines + line.trim_end() + "\n"
 }
 
@@ -103,6 +106,7 @@ pub fn table(heads: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String 
     let width =
         |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| chars(cell)).max().unwrap_or(0);
     let widths: Vec<usize> = (0..right.len()).map(width).collect();
+
     let last = right.len().saturating_sub(1);
     let before: usize = widths.iter().take(last).map(|width| width + 2).sum();
     let rest = WIDTH.saturating_sub(before).max(NARROWEST);
@@ -117,9 +121,11 @@ pub fn table(heads: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String 
             let pad = " ".repeat(widths[column].saturating_sub(chars(cell)));
             line += &if right[column] { format!("{pad}{cell}  ") } else { format!("{cell}{pad}  ") };
         }
+
         text += line.trim_end();
         text.push('\n');
     }
+
     text
 }
 
@@ -167,6 +173,7 @@ mod tests {
             let painted = coloured.paint(color, "ok");
             assert!(painted.starts_with("\u{1b}[3") && painted.ends_with("ok\u{1b}[0m"), "{painted:?}");
         }
+
         let text = "one two three four five six seven eight nine ten ".repeat(4);
         let (plain, painted) = (Paint::PLAIN.wrap(Color::Red, "! ", &text), coloured.wrap(Color::Red, "! ", &text));
         assert_eq!(painted.replace("\u{1b}[31m", "").replace("\u{1b}[0m", ""), plain);

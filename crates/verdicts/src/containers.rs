@@ -139,6 +139,7 @@ impl Containers {
         let Some((own, path)) = inside.max_by_key(|(own, _)| own.mount_path.len()) else {
             return Some(Access::Unknown);
         };
+
         let path = sub_path(own).join(path);
         let access = |mount: &Mount| match sub_path(mount) {
             _ if !mount.sub_path_expr.is_empty() || mount.sub_path.contains("..") => Some(Access::Unknown),
@@ -204,6 +205,7 @@ fn file_variables(container: &ContainerSpec) -> Vec<FileVariable> {
     let mut found = Vec::new();
     for variable in &container.env {
         let Some(file) = variable.file_key() else { continue };
+
         // The policy gives a reference inside a text a variable of its own.
         let expansion = format!("$({})", variable.name);
         let mut texts = container.env.iter().filter(|_| variable.name.starts_with("VAULT_REFERENCE_"));
@@ -214,6 +216,7 @@ fn file_variables(container: &ContainerSpec) -> Vec<FileVariable> {
             name,
         });
     }
+
     found
 }
 

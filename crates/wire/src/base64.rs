@@ -50,6 +50,7 @@ mod tests {
             assert_eq!(encode(plain.as_bytes()), coded);
             assert_eq!(decode(coded).unwrap(), plain.as_bytes());
         }
+
         assert_eq!(decode("Zm9v\r\nYg==\n").unwrap(), b"foob");
         assert_eq!(decode("Zh==").unwrap(), b"f");
     }

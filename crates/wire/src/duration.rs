@@ -68,6 +68,7 @@ impl fmt::Display for Quoted<'_> {
                 _ => write!(f, "\\x{byte:02x}")?,
             }
         }
+
         f.write_char('"')
     }
 }
@@ -84,12 +85,14 @@ pub fn parse(text: &str) -> Result<SignedDuration, Error> {
         Some(b'+') => (false, &text[1..]),
         _ => (false, text),
     };
+
     if rest == "0" {
         return Ok(SignedDuration::ZERO);
     }
     if rest.is_empty() {
         return Err(invalid());
     }
+
     let mut total = 0_u64;
     while !rest.is_empty() {
         let (nanos, after) = parse_term(rest, text)?;
@@ -97,6 +100,7 @@ pub fn parse(text: &str) -> Result<SignedDuration, Error> {
         total = total.checked_add(nanos).filter(|&sum| sum <= LIMIT).ok_or_else(invalid)?;
         rest = after;
     }
+
     let nanos = if negative { 0_i64.checked_sub_unsigned(total) } else { 0_i64.checked_add_unsigned(total) };
     nanos.map(SignedDuration::from_nanos).ok_or_else(invalid)
 }
@@ -113,18 +117,22 @@ fn parse_term<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), Error> {
             .filter(|&number| number <= LIMIT)
             .ok_or_else(invalid)?;
     }
+
     let (fraction_digits, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
     if whole_digits.is_empty() && fraction_digits.is_empty() {
         return Err(invalid());
     }
+
     let unit_len = rest.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(rest.len());
     let (unit, rest) = rest.split_at(unit_len);
     if unit.is_empty() {
         return Err(Error::MissingUnit(text.to_owned()));
     }
+
     let Some(&(_, scale)) = UNITS.iter().find(|(name, _)| *name == unit) else {
         return Err(Error::UnknownUnit { unit: unit.to_owned(), text: text.to_owned() });
     };
+
     let nanos = whole.checked_mul(scale).filter(|&n| n <= LIMIT).ok_or_else(invalid)?;
     let nanos = nanos.checked_add(fraction_of(fraction_digits, scale)).filter(|&n| n <= LIMIT).ok_or_else(invalid)?;
     Ok((nanos, rest))
@@ -145,13 +153,16 @@ fn fraction_of(digits: &str, unit: u64) -> u64 {
         if number > (LIMIT - 1) / 10 {
             break;
         }
+
         let next = number * 10 + u64::from(digit - b'0');
         if next > LIMIT {
             break;
         }
+
         number = next;
         scale *= 10.0;
     }
+
     (number as f64 * (unit as f64 / scale)) as u64
 }
 
@@ -161,6 +172,7 @@ pub fn format(duration: SignedDuration) -> String {
     let nanos = i64::try_from(duration.as_nanos()).unwrap_or(if duration.is_negative() { i64::MIN } else { i64::MAX });
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
+
     let number = |whole: u64, rest: u64, width: usize| {
         if rest == 0 {
             return whole.to_string();
@@ -168,6 +180,7 @@ pub fn format(duration: SignedDuration) -> String {
         let text = format!("{whole}.{rest:0width$}");
         text.trim_end_matches('0').to_owned()
     };
+
     match nanos {
         0 => "0s".to_owned(),
         1..1_000 => format!("{sign}{nanos}ns"),

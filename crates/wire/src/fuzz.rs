@@ -19,10 +19,12 @@ fn push() {
             "attempt":"7-a","podName":"web","podNamespace":"shop","podUID":"u","namespace":"team/a",
             "vaultServerName":"v.svc","vaultIndex":"djE6","verifyToken":true,"later":[{"a":1e3}]}"#,
     ];
+
     fuzzing::bytes(&seeds, |body| {
         let push = Push::decode(body).inspect_err(|error| assert!(!error.to_string().contains("CANARY"))).ok()?;
         serde_json::from_slice::<IgnoredAny>(body).unwrap();
         assert!(!push.token.is_empty() && push.attempt.as_deref().is_none_or(answer::attempt_is_valid));
+
         let [head, tail] = push.encode();
         let again = Push::decode(&[head.as_slice(), &encode_cas(push.vault_cas.as_deref()), &tail].concat()).unwrap();
         assert!(again == push && again.expires_at() == push.expires_at());
@@ -45,10 +47,12 @@ fn answer_body() {
         let (attempt, fault) = (answer::parse_attempt(body), TokenFault::parse(body));
         assert!(fault.is_none_or(|fault| body.starts_with(fault.word())));
         assert!(answer::parse_remedy(body).is_none_or(|remedy| !remedy.contains('\n') && body.contains(remedy)));
+
         if let Some(id) = attempt {
             assert_eq!(answer::attempt_body(id), body.trim_end());
             assert!(id.len() <= ATTEMPT_BYTES_MAX && !id.contains(|c: char| c.is_whitespace() || c.is_control()));
         }
+
         (attempt.is_some() || fault.is_some()).then_some(())
     });
 }
@@ -64,6 +68,7 @@ fn base64() {
             && digits.chars().all(|c| c.is_ascii_alphanumeric() || "+/".contains(c));
         let decoded = base64::decode(text);
         assert_eq!(decoded.is_some(), is_valid);
+
         // Only the last digit may have unused bits.
         let again = base64::encode(&decoded?);
         assert!(again.len() == padded.len() && again.starts_with(&digits[..digits.len().saturating_sub(1)]));
@@ -99,6 +104,7 @@ fn no_proxy() {
         let covers = |list: &str| NoProxy::parse(list).covers(host, 8200);
         assert_eq!(covers(list), list.split(',').any(covers), "an entry depends on another");
         assert_eq!(covers(list), covers(&list.to_ascii_uppercase()));
+
         let entry = list.split(',').find(|entry| covers(entry) && !covers(""))?;
         let name = host.trim_end_matches('.').to_ascii_lowercase();
         let names_domain = entry.to_ascii_lowercase().contains(name.rsplit('.').next().unwrap());

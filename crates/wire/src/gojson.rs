@@ -17,6 +17,7 @@ pub const fn string_len_max(text: &str) -> usize {
 /// Appends `text` as a JSON string.
 pub fn push_string(out: &mut Vec<u8>, text: &str) {
     const HEX: &[u8; 16] = b"0123456789abcdef";
+
     out.push(b'"');
     for c in text.chars() {
         match c {
@@ -37,6 +38,7 @@ pub fn push_string(out: &mut Vec<u8>, text: &str) {
             _ => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
+
     out.push(b'"');
 }
 
@@ -72,10 +74,12 @@ pub fn object(fields: &[(&str, Value<'_>)]) -> Zeroizing<Vec<u8>> {
         .sum::<usize>()
         + 2;
     let mut out = Zeroizing::new(Vec::with_capacity(capacity));
+
     for (index, (key, value)) in fields.iter().enumerate() {
         out.push(if index == 0 { b'{' } else { b',' });
         push_string(&mut out, key);
         out.push(b':');
+
         match value {
             Value::String(text) => push_string(&mut out, text),
             Value::Number(number) => out.extend_from_slice(number.to_string().as_bytes()),
@@ -88,9 +92,11 @@ pub fn object(fields: &[(&str, Value<'_>)]) -> Zeroizing<Vec<u8>> {
             }
         }
     }
+
     if fields.is_empty() {
         out.push(b'{');
     }
+
     out.push(b'}');
     debug_assert!(out.len() <= capacity, "the buffer moved and left a copy behind");
     out

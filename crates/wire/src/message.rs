@@ -100,6 +100,7 @@ impl Push {
             ("ttl", Value::Number(self.ttl_secs)),
             ("vaultAddr", Value::String(&self.vault_addr)),
         ]);
+
         let added = [
             ("attempt", &self.attempt),
             ("podName", &self.pod_name),
@@ -109,16 +110,20 @@ impl Push {
             ("vaultServerName", &self.vault_server_name),
             ("vaultIndex", &self.vault_index),
         ];
+
         let added = added.into_iter().filter_map(|(key, value)| Some((key, Value::String(value.as_deref()?))));
         let added: Vec<_> = added.collect();
         let mut tail = gojson::object(&added);
+
         // Joins both parts to one object.
         head.pop();
+
         if added.is_empty() {
             tail.remove(0);
         } else {
             tail[0] = b',';
         }
+
         [head, tail]
     }
 
@@ -142,6 +147,7 @@ impl Push {
             serde_json::from_slice(body).map_err(|e| DecodeError::Json { line: e.line(), column: e.column() })?;
         let required = |field, value: Option<String>| value.ok_or(DecodeError::Missing(field));
         let token = raw.token.ok_or(DecodeError::Missing("token"))?;
+
         let creation_time =
             required("creationTime", raw.creation_time)?.parse().map_err(|_| DecodeError::Invalid("creationTime"))?;
         let vault_addr = required("vaultAddr", raw.vault_addr)?;
@@ -149,9 +155,11 @@ impl Push {
             Some(text) => Some(crate::base64::decode(&text).ok_or(DecodeError::Invalid("vaultCAs"))?),
             None => None,
         };
+
         if raw.attempt.as_deref().is_some_and(|id| !attempt_is_valid(id)) {
             return Err(DecodeError::Invalid("attempt"));
         }
+
         let push = Self {
             token,
             creation_time,
@@ -254,10 +262,12 @@ impl<'de> Visitor<'de> for RawVisitor {
                     continue;
                 }
             };
+
             if let Some(text) = map.next_value::<Option<String>>()? {
                 *field = Some(text).filter(|text| !text.is_empty());
             }
         }
+
         Ok(raw)
     }
 }

@@ -52,15 +52,18 @@ impl Exception {
         if entry == "*" {
             return Some(Self::All);
         }
+
         if let Some((address, bits)) = entry.split_once('/') {
             let address: IpAddr = address.parse().ok()?;
             let bits = bits.parse().ok().filter(|&bits| bits <= width(address))?;
             return Some(Self::Network { address, bits, port: None });
         }
+
         let (host, port) = split_port(&entry);
         if let Ok(address) = host.parse::<IpAddr>() {
             return Some(Self::Network { address, bits: width(address), port });
         }
+
         let host = host.strip_prefix('*').unwrap_or(host);
         Some(match host.strip_prefix('.') {
             Some(suffix) => Self::Domain { suffix: suffix.to_owned(), itself: false, port },
@@ -90,6 +93,7 @@ fn split_port(entry: &str) -> (&str, Option<u16>) {
             None => (entry, None),
         };
     }
+
     match entry.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') => match port.parse() {
             Ok(port) => (host, Some(port)),
@@ -145,6 +149,7 @@ mod tests {
         ] {
             assert!(covers(no_proxy, host), "{no_proxy} {host}");
         }
+
         for (no_proxy, host) in [
             ("", "vault"),
             (".svc", "svc"),

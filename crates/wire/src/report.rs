@@ -209,6 +209,7 @@ impl Report {
                 _ => {}
             }
         }
+
         Some(report)
     }
 }
@@ -234,6 +235,7 @@ mod tests {
         let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
              &rolled-back&null-value&kept-escape&certificate-expired&refused-value=quote:password";
         assert_eq!(Report::parse(full).unwrap().query(), full);
+
         for failure in Failure::ALL {
             let report = Report { failure: Some(failure), ..Report::default() };
             assert_eq!(Report::parse(&report.query()), Some(report));

@@ -98,6 +98,7 @@ impl ServerCertVerifier for Verifier {
             }
             verdict => verdict,
         };
+
         match verdict {
             // webpki checks names last, so the rest of the certificate is valid.
             Err(Error::InvalidCertificate(

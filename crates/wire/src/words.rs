@@ -48,6 +48,7 @@ pub fn is_temporary(error: &str) -> bool {
         "Vault is in standby mode",
         SEALED,
     ];
+
     error.contains(KV_UPGRADE) || LOST_LEADERSHIP.iter().any(|words| error.contains(words))
 }
 
@@ -63,6 +64,7 @@ pub fn has_token(word: &str) -> bool {
     const FORMS: [&str; 4] = ["hvs.", "hvb.", "hvr.", "eyJ"];
     // OpenBao and Vault before 1.10. Host names contain these prefixes too, so an id of 24 characters must follow.
     const SHORT_FORMS: [&str; 3] = ["s.", "b.", "r."];
+
     let is_id = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let has_id = |(at, form): (usize, &str)| {
         let id = word.as_bytes()[at + form.len()..].iter().take_while(|byte| is_id(byte));
@@ -82,6 +84,7 @@ mod tests {
         for token in ["hvs.ID", "s.ID", "s.ID.yAfmm1", "token=\"s.ID\",", "b.AAAAAQ-_ID", "r.ID", "eyJID"] {
             assert!(has_token(&token.replace("ID", id)), "{token}");
         }
+
         for word in ["tokens.", "s.short", "pods.kubernetes-vault-production-eu.svc", "é.s.é"] {
             assert!(!has_token(word), "{word}");
         }
@@ -96,6 +99,7 @@ mod tests {
         ] {
             assert!(asks_for_https(body.as_bytes()), "{body}");
         }
+
         for body in ["", "<html>Bad Request</html>", r#"{"errors":["bad"]}"#] {
             assert!(!asks_for_https(body.as_bytes()), "{body}");
         }

@@ -70,6 +70,7 @@ impl Credentials {
         if let Some(file) = load(directory, WRAPPED_SECRET_ID)? {
             return Ok(Self::WrappedSecretId(file));
         }
+
         bail!(
             "there is neither {TOKEN}, nor {SECRET_ID}, nor {WRAPPED_SECRET_ID} in {}: does the init container mount \
              the same volume, and do both have the same CREDENTIALS_PATH?",
@@ -94,6 +95,7 @@ pub(crate) fn bundle(directory: &Path) -> Result<Option<Vec<u8>>> {
 fn load<T: DeserializeOwned>(directory: &Path, name: &str) -> Result<Option<T>> {
     let path = directory.join(name);
     let Some(bytes) = read_if_there(&path)? else { return Ok(None) };
+
     // The parser's error may quote a value, which could be a token.
     let parsed = serde_json::from_slice(&bytes).map_err(|error| {
         anyhow::anyhow!("{} is not a valid credential file (at column {})", path.display(), error.column())

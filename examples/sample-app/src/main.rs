@@ -24,6 +24,7 @@ use crate::vault::Vault;
 fn main() -> ExitCode {
     // Fails only if a provider is already installed.
     let _ = crypto::provider().install_default();
+
     match block_on(run()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -51,15 +52,18 @@ async fn run() -> Result<()> {
         _ = terminated.recv() => return Ok(()),
         _ = interrupted.recv() => return Ok(()),
     };
+
     if settings.exit_after_show {
         return Ok(());
     }
+
     println!("Waiting until this pod is deleted.");
     tokio::select! {
         _ = terminated.recv() => println!("Terminated."),
         _ = interrupted.recv() => println!("Interrupted."),
         never = vault.keep_token(), if renewable => match never {},
     }
+
     Ok(())
 }
 
@@ -69,6 +73,7 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
     for line in report(&credentials, &settings.credentials_path)? {
         println!("{line}");
     }
+
     let bundle = credentials::bundle(&settings.credentials_path)?;
     let mut vault = Vault::new(credentials.vault_address(), settings.namespace.as_deref(), bundle.as_deref())
         .with_context(|| match bundle {
@@ -76,6 +81,7 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
             None => "cannot create a Vault client".to_owned(),
         })?;
     vault.choose_tls_hello().await?;
+
     let renewable = match &credentials {
         Credentials::Token(file) => {
             vault.use_token(&file.client_token)?;
@@ -88,11 +94,14 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
             log_in(&mut vault, settings, &file.role_id, &secret_id).await?
         }
     };
+
     let secret = vault.read(&settings.secret_path).await?;
     println!("Read {}:", settings.secret_path);
+
     for line in report::secret(&secret, settings.show_values) {
         println!("{line}");
     }
+
     Ok((vault, renewable))
 }
 

@@ -34,6 +34,7 @@ pub(crate) fn report(credentials: &Credentials, directory: &Path) -> Result<Vec<
             add("wrapping TTL", &format!("{} s", file.ttl));
         }
     }
+
     let is_https = credentials.vault_address().starts_with("https:");
     add("Vault", credentials.vault_address());
     add(
@@ -44,6 +45,7 @@ pub(crate) fn report(credentials: &Credentials, directory: &Path) -> Result<Vec<
             (false, false) => "none: Vault is reached over plain http",
         },
     );
+
     Ok(lines)
 }
 
@@ -86,6 +88,7 @@ fn file_names(directory: &Path) -> Result<Vec<String>> {
     for entry in fs::read_dir(directory).with_context(failed)? {
         names.push(entry.with_context(failed)?.file_name().to_string_lossy().into_owned());
     }
+
     names.sort();
     Ok(names)
 }
@@ -110,8 +113,10 @@ mod tests {
         for expected in ["ca.crt, vault-token", "hvs.EX…", "nnHdjjzv", "21600 s", "yes", "http://vault:8200"] {
             assert!(text.contains(expected), "{expected} in {text}");
         }
+
         assert!(!text.contains("canary"), "{text}");
         assert!(printed(&[("vault-token", TOKEN)]).contains("none: Vault is reached over plain http"));
+
         let https = TOKEN.replace("http:", "https:");
         assert!(printed(&[("vault-token", &https)]).contains("none: the public roots"));
     }

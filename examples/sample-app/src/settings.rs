@@ -33,6 +33,7 @@ impl Settings {
         for (name, path) in [("SECRET_PATH", &secret_path), ("APPROLE_MOUNT", &approle_mount)] {
             ensure!(is_path(path), "{name}: not a path such as {SECRET_PATH}");
         }
+
         Ok(Self {
             credentials_path: get("CREDENTIALS_PATH").map_or_else(|| PathBuf::from(CREDENTIALS_PATH), PathBuf::from),
             show_values: is_true("SHOW_VALUES").unwrap_or(secret_path == SECRET_PATH),

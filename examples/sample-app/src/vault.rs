@@ -97,6 +97,7 @@ impl Vault {
     /// wrapped other data, but cannot forge the path.
     pub(crate) async fn unwrap_secret_id(&mut self, mount: &str, wrapping: &Secret) -> Result<Secret> {
         self.use_token(wrapping)?;
+
         let created = wrapping::lookup(&self.client, wrapping.expose())
             .await
             .map_err(explain)
@@ -107,6 +108,7 @@ impl Vault {
              replaced the secret_id",
             created.creation_path
         );
+
         let found: SecretId =
             wrapping::unwrap(&self.client, None).await.map_err(explain).context("the secret_id cannot be unwrapped")?;
         Ok(found.secret_id)
@@ -115,6 +117,7 @@ impl Vault {
     /// Logs in, and sends the new token with all further requests.
     pub(crate) async fn log_in(&mut self, mount: &str, role_id: &str, secret_id: &Secret) -> Result<AuthInfo> {
         self.client.set_token("");
+
         let login = approle::login(&self.client, mount, role_id, secret_id.expose()).await.map_err(explain);
         let login = login.with_context(|| {
             format!(
@@ -170,6 +173,7 @@ fn explain(error: ClientError) -> Error {
         let status = StatusCode::from_u16(code).map_or_else(|_| code.to_string(), |status| status.to_string());
         anyhow!("Vault answers {status}{}", describe(errors))
     };
+
     match error {
         ClientError::APIError { code, errors } => refused(code, &errors),
         ClientError::RestClientError { source } => match source {
@@ -196,6 +200,7 @@ fn is_creation_path(path: &str, mount: &str, namespace: Option<&str>) -> bool {
         Some(inner) => inner,
         None => path,
     };
+
     path.strip_prefix("auth/")
         .and_then(|rest| rest.strip_prefix(mount))
         .and_then(|rest| rest.strip_prefix("/role/"))
@@ -235,6 +240,7 @@ mod tests {
         for path in ["auth/approle/role/sample/secret-id", "team/auth/approle/role/sample/secret-id"] {
             assert!(is_creation_path(path, "approle", Some("team/")), "{path}");
         }
+
         assert!(is_creation_path("auth/a/b/role/sample/secret-id", "a/b", None));
         for path in [
             "sys/wrapping/wrap",
@@ -255,6 +261,7 @@ mod tests {
     fn server(response: &'static str) -> (String, std::thread::JoinHandle<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}/proxy/", listener.local_addr().unwrap());
+
         let request = std::thread::spawn(move || {
             let (mut connection, _) = listener.accept().unwrap();
             let mut request = vec![0; 4096];
@@ -283,9 +290,11 @@ mod tests {
         );
         let (secret, request) = read(response, "a/b/data/sample").await;
         assert_eq!(secret.unwrap(), expected);
+
         for expected in ["get /proxy/v1/a/b/data/sample", "x-vault-namespace: team", "x-vault-token: hvs.canary"] {
             assert!(request.contains(expected), "{expected} in {request}");
         }
+
         let response = concat!(
             "200 OK\r\nconnection: close\r\n\r\n",
             r#"{"request_id": "", "lease_id": "", "renewable": false, "lease_duration": 0, "data": {"message": "hello"}}"#

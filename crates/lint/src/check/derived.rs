@@ -55,11 +55,13 @@ pub(super) fn check(
     let of_values = settings.iter().map(|(path, setting)| (setting.text.as_str(), format!("the value {path}")));
     let mut candidates = Candidates::new(of_manifests.collect(), of_values.collect());
     let is_checked = |object: &Object<'_>| !object.ignores_references() && !object.passes_nothing_on();
+
     for entry in keys.all.iter().filter(|entry| entry.is_checked()) {
         for (key, content) in &entry.data.values {
             candidates.check(entry.object, &searchable(&content.bytes), &|line| entry.location(key, line), findings)?;
         }
     }
+
     for object in objects.iter().filter(|object| is_checked(object)) {
         let mut result = Ok(());
         fields::walk(object, &mut |path, node| {
@@ -69,8 +71,10 @@ pub(super) fn check(
             }
             true
         });
+
         result?;
     }
+
     Ok(())
 }
 
@@ -89,6 +93,7 @@ impl<'a> Candidates<'a> {
         let first = if of_values.is_empty() { &of_manifests } else { &of_values };
         let others = of_manifests.keys().filter(|text| !first.contains_key(*text));
         let required = BcryptTexts { texts: first.keys().copied().collect(), used_rounds: 0 };
+
         let optional = BcryptTexts { texts: others.copied().collect(), used_rounds: 0 };
         let texts: BTreeMap<&str, String> = of_manifests.into_iter().chain(of_values).collect();
         let mut by_digest = HashMap::new();
@@ -100,6 +105,7 @@ impl<'a> Candidates<'a> {
                 by_digest.insert(STANDARD.encode(bytes).trim_end_matches('=').to_owned(), *text);
             }
         }
+
         Self { texts, required, optional, by_digest }
     }
 
@@ -118,14 +124,17 @@ impl<'a> Candidates<'a> {
                 let hashed = required.or_else(|| self.optional.find(hash, cost).ok()?);
                 report(hashed.map_or_else(message::unexplained_hash, |text| message::hashed(&self.texts[text])));
             }
+
             for hashed in self.find_digests(line) {
                 report(message::hashed(&self.texts[hashed]));
             }
+
             if has_base64_reference(line) {
                 let message = message::encoded();
                 report(if object.is_pull_secret() { message::in_pull_secret(message) } else { message });
             }
         }
+
         Ok(())
     }
 
@@ -133,6 +142,7 @@ impl<'a> Candidates<'a> {
         if self.by_digest.is_empty() {
             return Vec::new();
         }
+
         let words = base64_words(line).chain(line.split(|c: char| !c.is_ascii_hexdigit()));
         let long = words.filter(|word| word.len() + 1 >= DIGEST_BYTES_MIN);
         long.filter_map(|word| self.by_digest.get(word).or_else(|| self.by_digest.get(&word.to_lowercase())))

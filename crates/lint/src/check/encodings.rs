@@ -31,6 +31,7 @@ impl Encodings {
             if matches!(reference.encoding, None | Some(Encoding::None | Encoding::Base64)) {
                 continue;
             }
+
             let is_whole = reference.position == Position::WholeValue;
             let is_outside_of_url = reference.stands_alone && reference.encoding == Some(Encoding::Url);
             if !is_whole && !is_outside_of_url {

@@ -20,6 +20,7 @@ pub(super) fn check(object: &Object<'_>, pods: &[Pod<'_>], results: &mut Results
         if pod.is_some_and(|pod| is_variable(pod, path) || is_container(pod, path) && pod.is_ours(node)) {
             return false;
         }
+
         let found = search(node.text().unwrap_or_default());
         if !found.is_empty() {
             let location = |line| Location::new(object, node, &yaml::show(path), line);
@@ -28,6 +29,7 @@ pub(super) fn check(object: &Object<'_>, pods: &[Pod<'_>], results: &mut Results
                 results.findings.add(location(found.first_line()), describe(object, pod.is_some(), path));
             }
         }
+
         true
     });
 }

@@ -81,22 +81,26 @@ impl<'a> Keys<'a> {
         for (object, data) in objects.iter().filter_map(with_data) {
             keys.add(object, data, false);
         }
+
         for entry in &keys.all {
             for (key, references) in &entry.references {
                 results.remember(&references.found, |line| entry.location(key, line));
             }
+
             for (key, content) in &entry.data.values {
                 if str::from_utf8(&content.bytes).is_ok_and(is_kept_ciphertext) && entry.is_checked() {
                     results.findings.add(entry.location(key, 1), message::ciphertext());
                 }
             }
         }
+
         for (object, data) in existing.iter().filter_map(with_data) {
             // The release will replace an existing object of the same name.
             if keys.find(object.namespace, &data.name).iter().all(|entry| entry.is_existing) {
                 keys.add(object, data, true);
             }
         }
+
         keys
     }
 
@@ -108,6 +112,7 @@ impl<'a> Keys<'a> {
                 references.insert(*key, KeyReferences { found, is_read: Cell::new(false) });
             }
         }
+
         self.by_name.entry(data.name.clone()).or_default().entry(object.namespace).or_default().push(self.all.len());
         self.all.push(Entry {
             object,
@@ -142,12 +147,15 @@ impl<'a> Keys<'a> {
             entry.is_read.set(true);
             entry.references.values().for_each(|key| key.is_read.set(true));
         }
+
         let entries: BTreeMap<&str, _> =
             description.objects().into_iter().map(|name| (name, self.find(namespace, name))).collect();
         entries.values().flatten().for_each(|entry| entry.is_named_by_pod.set(true));
+
         if entries.values().flatten().all(|entry| entry.references.is_empty()) {
             return Ok(Vec::new());
         }
+
         let mut reads = Vec::new();
         for used in uses(description, &self.key_names(description, &entries)?) {
             for entry in &entries[used.key.object.as_str()] {
@@ -158,6 +166,7 @@ impl<'a> Keys<'a> {
                 }
             }
         }
+
         // A variable of the container may override the only key that `envFrom` would give it.
         for source in description.containers.iter().flat_map(|container| &container.env_from) {
             for entry in &entries[source.object.as_str()] {
@@ -165,6 +174,7 @@ impl<'a> Keys<'a> {
                 entry.references.values().for_each(|key| key.is_read.set(true));
             }
         }
+
         Ok(reads)
     }
 
@@ -180,11 +190,13 @@ impl<'a> Keys<'a> {
         for name in entries.keys().copied().chain(wholly_read) {
             self.count(size(name))?;
         }
+
         let mut names = KeyNames::new();
         for (name, entries) in entries {
             let keys = entries.iter().flat_map(|entry| entry.data.values.keys());
             names.insert((*name).to_owned(), keys.map(|key| (*key).to_owned()).collect());
         }
+
         Ok(names)
     }
 
@@ -221,9 +233,11 @@ fn search_in(content: &Content<'_>) -> Found {
     if is_binary && found.references.is_empty() {
         return Found::default();
     }
+
     if !found.is_empty() && (is_binary || content.lacks_base64) {
         let kind = if is_binary { Malformed::NotText } else { Malformed::NotBase64 };
         found.error = Some((found.first_line(), message::malformed(kind)));
     }
+
     found
 }

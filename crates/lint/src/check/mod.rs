@@ -118,12 +118,14 @@ impl<'a> Check<'a> {
     pub(crate) fn start(objects: &'a [Object<'a>], options: &Options<'a>) -> Result<Self, InputError> {
         let mut results = Results { listing: options.lists_references.then(Listing::new), ..Results::default() };
         results.findings.objects = objects.len();
+
         let keys = Keys::new(objects, options.existing, &mut results);
         let mut changes = Vec::new();
         let mut for_policies = Vec::new();
         for object in objects.iter().filter(|object| !object.passes_nothing_on()) {
             let pods = workload::pods(object);
             fields::check(object, &pods, &mut results);
+
             for pod in pods {
                 let checked = PodCheck::new(object, pod.clone(), &mut results).run(&keys)?;
                 changes.extend(checked.change);
@@ -133,6 +135,7 @@ impl<'a> Check<'a> {
                 }
             }
         }
+
         Ok(Self {
             objects,
             values: options.values,
@@ -151,19 +154,23 @@ impl<'a> Check<'a> {
         keys.check_unread(allowed_unread, &mut results.findings);
         derived::check(objects, &keys, &values.settings, &mut results)?;
         results.check_values(&values.settings);
+
         if !results.seen.is_empty() || keys.all.iter().any(|entry| entry.is_existing) {
             for object in objects.iter().filter(|object| !object.passes_nothing_on() && !object.ignores_references()) {
                 other_readers::check_fields(object, &keys, &mut results);
             }
             other_readers::check_data(&keys, &mut results)?;
         }
+
         let mut findings = results.findings;
         results.encodings.check(&mut findings);
         results.unseen.report(message::unseen_objects, &mut findings);
         results.unlisted.report(message::unlisted_objects, &mut findings);
+
         for (location, message) in values.skipped.iter().cloned() {
             findings.add(location, message);
         }
+
         Ok(Report { findings, references: results.listing, unseen: results.all_unseen })
     }
 }

@@ -123,6 +123,7 @@ fn may_have_variable(pod: &Pod<'_>, name: &str) -> bool {
             return true;
         }
     }
+
     false
 }
 
@@ -174,6 +175,7 @@ fn entries(holder: &Node) -> Vec<Entry<'_>> {
             }
         }
     }
+
     all
 }
 

@@ -23,20 +23,24 @@ pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &m
     fields::walk(object, &mut |path, node| {
         let is_metadata =
             matches!(path.last(), Some(Step::Key("labels" | "matchLabels" | "ownerReferences" | "annotations")));
+
         // This list only says what the account's pods may mount.
         let is_mountable = object.kind == "ServiceAccount" && matches!(path, [Step::Key("secrets")]);
         if is_metadata || is_mountable || checked.contains(&std::ptr::from_ref(node)) {
             return false;
         }
+
         let mut report = |name: &str| {
             let location = Location::new(object, node, &yaml::show(path), 1);
             results.findings.add(location, message::other_reader(&object.full_name(), name));
         };
+
         let field = path.iter().rev().find_map(Step::key).unwrap_or_default();
         // KEDA looks such a variable up in the workload that it scales.
         if let Some(name) = node.text().filter(|name| field.ends_with("FromEnv") && results.variables.contains(*name)) {
             report(&format!("the variable {name}"));
         }
+
         let Some(name) = node.text().or(node.text_at(&["name"])) else { return true };
         let namespace = node.text_at(&["namespace"]).or(object.namespace);
         for kind in named_kinds(field, node) {
@@ -45,6 +49,7 @@ pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &m
                 report(&entry.data.name);
             }
         }
+
         true
     });
 }
@@ -80,6 +85,7 @@ pub(super) fn check_data(keys: &Keys<'_>, results: &mut Results) -> Result<(), I
             if !has_containers || text.len() > VALUE_BYTES_MAX {
                 continue;
             }
+
             let mut steps = BTreeSet::new();
             match yaml::parse(&Input::new(String::new(), text.to_owned().into()), &mut used) {
                 Ok(documents) => {
@@ -89,12 +95,14 @@ pub(super) fn check_data(keys: &Keys<'_>, results: &mut Results) -> Result<(), I
                 }
                 Err(_) => steps = guessed_steps(entry, text, keys),
             }
+
             if !steps.is_empty() {
                 let message = message::embedded_template(&entry.object.full_name(), &steps);
                 results.findings.add(entry.location(key, 1), message);
             }
         }
     }
+
     Ok(())
 }
 
@@ -119,6 +127,7 @@ fn guessed_steps<'a>(holder: &Entry<'a>, text: &str, keys: &Keys<'a>) -> BTreeSe
     if !text.contains("secret") || text.contains("pod.boostport.com/vault-") {
         return BTreeSet::new();
     }
+
     let words: HashSet<&str> = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '.').collect();
     let name = |word| zeroize::Zeroizing::new(["secret/", word].concat());
     let entries = words.into_iter().flat_map(|word| keys.find(holder.object.namespace, &name(word)));

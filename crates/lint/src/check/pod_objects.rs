@@ -26,6 +26,7 @@ impl<'a> PodCheck<'a, '_> {
         // In an injected pod, a copy has replaced each volume of these objects.
         let hidden = if self.pod.init_container.is_some() { resolved.as_slice() } else { &[] };
         let reads = keys.read(self.object.namespace, &description, hidden)?;
+
         let named: BTreeSet<&str> = resolved.iter().map(String::as_str).collect();
         let variables: HashMap<&str, _> =
             description.containers.iter().map(|one| (&*one.name, &one.variables)).collect();
@@ -37,6 +38,7 @@ impl<'a> PodCheck<'a, '_> {
                 }
                 UsePlace::File { .. } => None,
             };
+
             let is_replaced = variable.is_some_and(|(container, name)| self.secret_env.defines(container, name));
             let is_named = named.contains(read.entry.data.name.as_str());
             if !is_replaced && (is_named || !self.ignores(read)) {
@@ -46,16 +48,20 @@ impl<'a> PodCheck<'a, '_> {
                 self.check_read(read, is_named);
             }
         }
+
         for entry in hidden.iter().flat_map(|name| keys.find(self.object.namespace, name)) {
             entry.found().for_each(|found| self.list_all(found));
         }
+
         if self.pod.init_container.is_none() {
             self.check_named(&description, &named);
         }
+
         self.note_missing(keys, &description, &named);
         if self.results.listing.is_some() {
             self.list_unseen(keys, &description, &named);
         }
+
         Ok(())
     }
 
@@ -87,6 +93,7 @@ impl<'a> PodCheck<'a, '_> {
         } else {
             return;
         };
+
         for name in names.iter().filter(|name| !CA_BUNDLES.contains(name)) {
             if keys.find(self.object.namespace, name).is_empty() {
                 missing.add(name, || self.pod.location(self.object));
@@ -99,6 +106,7 @@ impl<'a> PodCheck<'a, '_> {
         if read.entry.is_existing {
             self.results.remember(read.found, location);
         }
+
         let findings = &mut self.results.findings;
         if let Some((line, error)) = &read.found.error {
             findings.add(location(*line), error.clone());
@@ -109,6 +117,7 @@ impl<'a> PodCheck<'a, '_> {
                 findings.add(location(line), message);
             }
         }
+
         if let Some(line) = read.found.line_without_encoding() {
             findings.add(location(line), message::no_encoding());
         }
@@ -118,14 +127,17 @@ impl<'a> PodCheck<'a, '_> {
         if read.found.references.is_empty() {
             return;
         }
+
         let reader = self.object.full_name();
         let name = &read.entry.data.name;
+
         if self.pod.init_container.is_some() {
             if !is_named || matches!(read.usage, UsePlace::EnvFrom { .. }) {
                 self.results.findings.add(read.location(), message::read_by_injected_pod(&reader));
             }
             return;
         }
+
         let need = match &read.usage {
             UsePlace::EnvFrom { container, name } => self.replace(read, container, name),
             _ if is_named => return self.check_edits(read),
@@ -134,6 +146,7 @@ impl<'a> PodCheck<'a, '_> {
                 Need::Object(name)
             }
         };
+
         self.steps.insert(need.step());
         self.results.findings.add(read.location(), message::read_as_text(&reader, self.pod.has_label(), &need));
         self.check_edits(read);
@@ -153,6 +166,7 @@ impl<'a> PodCheck<'a, '_> {
             self.change.lines.push(line.clone());
             return Need::Line(line);
         }
+
         let object = &read.entry.data.name;
         self.change.objects.push(object.clone());
         self.change.variables.push(KeyVariable {
@@ -161,6 +175,7 @@ impl<'a> PodCheck<'a, '_> {
             object: object.clone(),
             key: read.key.to_owned(),
         });
+
         Need::Variable { container, name, object }
     }
 
@@ -171,6 +186,7 @@ impl<'a> PodCheck<'a, '_> {
         if !matches!(read.usage, UsePlace::File { .. }) || !(is_config_map || has_text) || self.pod.has_keep() {
             return;
         }
+
         let has_declined = self.pod.option("keep").is_some() || self.pod.option("discard-token") == Some("true");
         self.change.needs_keep |= is_config_map && !has_declined;
         self.results.findings.add(read.location(), message::no_sidecar(&self.object.full_name()));
@@ -182,6 +198,7 @@ impl<'a> PodCheck<'a, '_> {
             let message = self.pod.unless_completed(self.object, message::named_but_not_read(name));
             self.refuse(self.annotation("resolve", 1), message);
         }
+
         let projections = self.pod.projections();
         for Projection { name, objects } in &projections {
             let is_named = |object: &Option<String>| object.as_deref().is_some_and(|object| named.contains(object));
@@ -190,6 +207,7 @@ impl<'a> PodCheck<'a, '_> {
                 self.refuse(self.annotation("resolve", 1), message);
             }
         }
+
         let wanted = named.iter().copied().chain(self.change.objects.iter().map(String::as_str));
         let missing = with_projected(wanted, &projections).into_iter().filter(|name| !named.contains(name));
         self.change.objects = missing.map(str::to_owned).collect();
@@ -202,6 +220,7 @@ fn with_projected<'a>(objects: impl Iterator<Item = &'a str>, projections: &'a [
     for (index, projection) in projections.iter().enumerate() {
         projection.objects.iter().flatten().for_each(|object| volumes_of.entry(object).or_default().push(index));
     }
+
     let mut all = BTreeSet::new();
     let mut volumes = BTreeSet::new();
     let mut waiting: Vec<&str> = objects.collect();
@@ -213,5 +232,6 @@ fn with_projected<'a>(objects: impl Iterator<Item = &'a str>, projections: &'a [
             }
         }
     }
+
     all
 }

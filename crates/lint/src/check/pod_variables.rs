@@ -56,6 +56,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             needs_keep: false,
             needs_token: false,
         };
+
         Self {
             object,
             pod,
@@ -74,21 +75,26 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         for container in self.pod.containers().collect::<Vec<_>>() {
             self.check_variables(&container);
         }
+
         self.check_objects(keys)?;
         self.list_init_variables();
+
         if let Some(difference) = self.issued.mismatch() {
             self.results.findings.add(self.pod.location(self.object), message::key_mismatch(&difference));
         }
+
         self.results.check_listing_size()?;
         let is_injected = self.pod.init_container.is_some();
         let has_secrets = has_annotations || self.references > 0;
         if has_secrets && !is_injected {
             self.check_options();
         }
+
         let mut change = self.change;
         let adds_secrets = !change.objects.is_empty() || !change.lines.is_empty() || !change.variables.is_empty();
         change.needs_label = !self.pod.has_label() && (has_secrets || adds_secrets);
         change.needs_token = self.pod.has_label() && !has_secrets && self.pod.option("credentials").is_none();
+
         let change = (!is_injected && (adds_secrets || change.needs_label || change.needs_keep)).then_some(change);
         Ok(CheckedPod { change, is_refused: self.is_refused, steps: self.steps })
     }
@@ -109,6 +115,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         if let Some(store) = found.references.iter().find(|reference| reference.is_truststore && is_text(reference)) {
             self.refuse(location(store.line), message::unparsable(&LineError::TruststoreAsText));
         }
+
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
         self.list_all(found);
@@ -156,6 +163,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             if lines.all(|line| line.is_empty() || line.starts_with('#')) {
                 continue;
             }
+
             has_one = true;
             let location = self.annotation(name, 1);
             if self.pod.init_container.is_some() && self.pod.init_variable(variable).is_none() {
@@ -165,6 +173,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
                 self.results.findings.add(location, message);
             }
         }
+
         self.check_secret_env();
         self.check_secret_files();
         has_one
@@ -195,6 +204,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         for (index, line) in text.lines().enumerate() {
             let location = self.annotation("secret-files", index + 1);
             self.results.remember(&search(line.split_once('=').unwrap_or_default().1), |_| location.clone());
+
             match Line::parse(line, line::file, &pod_variable) {
                 Ok(Some(line)) => self.list_line(&line),
                 Ok(None) => {}
@@ -209,21 +219,25 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         for variable in variables {
             *definitions.entry(variable.text_at(&["name"])).or_default() += 1;
         }
+
         for variable in variables {
             let name = variable.text_at(&["name"]).unwrap_or_default();
             let value = variable.text_at(&["value"]).unwrap_or_default();
             if self.pod.option("literal-env") == Some("true") || is_plain_sentence(value) {
                 continue;
             }
+
             let found = search(value);
             if found.is_empty() && !has_refused_notation(value) && !is_kept_ciphertext(value) {
                 continue;
             }
+
             let target = format!("{}/{name}", container.name);
             let node = variable.at(&["value"]).unwrap_or(variable);
             let location_of = |line| Location::new(self.object, node, &format!("variable {target}"), line);
             let location = location_of(found.first_line());
             self.results.remember(&found, location_of);
+
             if self.secret_env.defines(&container.name, name) || self.is_text(&target, &found) {
                 continue;
             }
@@ -231,6 +245,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
                 self.results.findings.add(location, message::ciphertext());
                 continue;
             }
+
             if self.pod.init_container.is_some() {
                 self.refuse(location, message::variable_of_injected_pod());
                 continue;
@@ -238,6 +253,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             if !self.pod.has_label() {
                 self.results.findings.add(location.clone(), message::variable_without_label());
             }
+
             if !is_valid_name(name) {
                 self.refuse(location.clone(), message::malformed(Malformed::VariableName));
             } else if definitions.get(&Some(name)) > Some(&1)
@@ -245,6 +261,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             {
                 self.refuse(location.clone(), message::malformed(Malformed::DefinedTwice));
             }
+
             self.check_value(&target, value, &found, location);
         }
     }
@@ -262,6 +279,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
     fn check_value(&mut self, target: &str, value: &str, found: &Found, location: Location) {
         self.references += found.references.len().max(1);
         self.record(found, Some(target), |_| location.clone());
+
         if let Some((_, error)) = &found.error {
             self.refuse(location, error.clone());
         } else if has_refused_notation(value) {

@@ -52,6 +52,7 @@ impl<'a> SecretEnv<'a> {
                 env.errors.push((index + 1, error));
             }
         }
+
         env
     }
 
@@ -59,24 +60,28 @@ impl<'a> SecretEnv<'a> {
         let (target, text) = line.split_once('=').ok_or(Malformed::InvalidLine)?;
         let (container, name) =
             target.split_once('/').map_or((None, target), |(container, name)| (Some(container), name));
+
         let is_text = text.contains("${vault:");
         let has_key =
             if is_text { text.contains('#') } else { text.split(' ').next().is_some_and(|word| word.contains('#')) };
         if !is_valid_name(name) || !has_key {
             return Err(Malformed::InvalidLine);
         }
+
         if container.is_some_and(|name| !containers.contains(name)) {
             return Err(Malformed::UnknownContainer);
         }
         if !self.targets.entry(name).or_default().insert(container) {
             return Err(Malformed::RepeatedLine);
         }
+
         let text = if is_text { text } else { text.split(" #").next().unwrap_or_default() }.trim();
         let unquoted = ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote));
         let value = unquoted.unwrap_or(text);
         let has_prefix = is_text || value.trim_start_matches(">>").starts_with("vault:");
         let value = format!("{}{value}", if has_prefix { "" } else { "vault:" }).into();
         self.lines.push(EnvLine { number, target, value, seems_joined: is_text && JOINED_LINES.is_match(line) });
+
         let has_comment =
             text.rsplit_once("${vault:").is_some_and(|(_, rest)| rest.contains(" #") || rest.contains("\t#"));
         if has_comment && unquoted.is_none() { Err(Malformed::Comment) } else { Ok(()) }

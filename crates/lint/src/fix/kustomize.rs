@@ -31,11 +31,13 @@ fn patches_of(change: &Change<'_>, login: &Login) -> Vec<Value> {
         before.push(json!({"op": "move", "from": spec, "path": UNMERGED_FIELD}));
         after.push(json!({"op": "move", "from": UNMERGED_FIELD, "path": spec}));
     }
+
     let metadata = patch::metadata(change, login);
     let nested = pod.path.iter().rev().try_fold(metadata.clone(), |inner, step| Some(json!({step.key()?: inner})));
     if nested.is_none() {
         add_operations(Some(pod.node), &template, &metadata, &mut after);
     }
+
     for (container, variables) in patch::containers(change) {
         let path = format!("{template}/spec/{}/{}", container.list, container.index);
         // A later version of the chart may have another container at this index.
@@ -44,6 +46,7 @@ fn patches_of(change: &Change<'_>, login: &Login) -> Vec<Value> {
         }
         add_operations(Some(container.node), &path, &variables, &mut after);
     }
+
     let merge = merge_patch(object, nested.unwrap_or(json!({})));
     [json_patch(object, &before), Some(merge), json_patch(object, &after)].into_iter().flatten().collect()
 }
@@ -52,9 +55,11 @@ fn merge_patch(object: &Object<'_>, mut patch: Value) -> Value {
     patch["apiVersion"] = json!(object.api_version);
     patch["kind"] = json!(object.kind);
     patch["metadata"]["name"] = json!(object.name);
+
     if let Some(namespace) = written_namespace(object) {
         patch["metadata"]["namespace"] = json!(namespace);
     }
+
     json!({"patch": block(&patch)})
 }
 
@@ -102,10 +107,12 @@ fn has_repeated_merge_key(template: &Node) -> bool {
             Some("topologySpreadConstraints") => "topologyKey",
             _ => "name",
         };
+
         let mut seen = HashSet::new();
         is_repeated |= node.items().iter().filter_map(|item| item.text_at(&[merge_key])).any(|key| !seen.insert(key));
         !is_repeated
     });
+
     is_repeated
 }
 

@@ -31,6 +31,7 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
         if check.changes.is_empty() || round == ROUNDS {
             return Ok(Fixed { report: check.finish()?, manifests: join(&fixed) });
         }
+
         // With an anchor, a new label could also become a part of the selector.
         let (simple, others): (Vec<_>, Vec<_>) =
             check.changes.iter().partition(|change| change.object.document.is_simple);
@@ -45,6 +46,7 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
             apply(&fixed, others, |splices, change| splices.rewrite(&change.object.document.root))
         };
     }
+
     unreachable!("the last round returns")
 }
 
@@ -64,10 +66,12 @@ fn join(inputs: &[Input]) -> Zeroizing<String> {
             parts.push(input.text.as_str());
             continue;
         }
+
         let has_line_break = inputs[index - 1].text.ends_with('\n');
         parts.extend([if has_line_break { "" } else { "\n" }, if is_json { "" } else { "---\n" }]);
         parts.push(input.text.trim_start_matches('\u{feff}'));
     }
+
     parts.concat().into()
 }
 

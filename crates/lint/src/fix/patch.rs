@@ -37,18 +37,21 @@ pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
             }
         }
     }
+
     if !change.objects.is_empty() {
         set("annotations", "resolve", &[pod.resolved(), change.objects.clone()].concat().join(","));
     }
     if !change.lines.is_empty() {
         set("annotations", "secret-env", &with_lines(pod.option("secret-env").unwrap_or_default(), &change.lines));
     }
+
     if change.needs_keep {
         set("annotations", "keep", "true");
     }
     if change.needs_token {
         set("annotations", "credentials", "token");
     }
+
     template
 }
 
@@ -72,6 +75,7 @@ pub(super) fn containers<'a>(change: &Change<'a>) -> Vec<(PodContainer<'a>, Valu
         let variable = json!({"name": name, "valueFrom": {field: {"name": object, "key": key}}});
         by_container.entry(container).or_default().insert(name, variable);
     }
+
     let with_patch = |container: PodContainer<'a>| {
         let env: Vec<Value> = by_container.remove(&*container.name)?.into_values().collect();
         Some((container, json!({"env": env})))

@@ -47,6 +47,7 @@ impl<'a> Splices<'a> {
                 _ => self.replace(key, value, *style, wanted),
             }
         }
+
         if let Some((first, _)) = pairs.first().filter(|_| !added.is_empty()) {
             self.insert(first.span.start, *style, &Json::Object(added));
         }
@@ -61,6 +62,7 @@ impl<'a> Splices<'a> {
                 None => added.push(wanted.clone()),
             }
         }
+
         if !added.is_empty() {
             let first = items[0].span.start;
             self.insert(
@@ -93,6 +95,7 @@ impl<'a> Splices<'a> {
         if style == Style::Flow {
             return self.set(start..end, &format!(" {wanted}"));
         }
+
         // A comment after the old value must not become a part of the new one.
         let rest = self.text[end..].split(['\r', '\n']).next().unwrap_or_default();
         let column = self.column(key.span.start);

@@ -31,6 +31,7 @@ pub(super) fn add(env: &mut Env) -> Result<(), DeclarationError> {
     add_overload!(env, fn is_quantity: (CelString) -> CelBool)?;
     add_overload!(env, fn quantity: (CelString) -> Result<CelDouble>)?;
     add_member_overload!(env, fn is_less_than: (CelDouble, CelDouble) -> CelBool)?;
+
     let of_lists: [(&str, Vec<Type>, Function); 5] = [
         ("min", vec![], |args| reduce(&args, i64::min)),
         ("max", vec![], |args| reduce(&args, i64::max)),
@@ -41,6 +42,7 @@ pub(super) fn add(env: &mut Env) -> Result<(), DeclarationError> {
     for (name, parameters, function) in of_lists {
         env.add_member_overload(name, &format!("list.{name}"), LIST_TYPE, parameters, function)?;
     }
+
     Ok(())
 }
 
@@ -109,6 +111,7 @@ pub(super) fn parse_quantity(text: &str) -> Option<f64> {
     if let Some((_, power)) = binary.find(|(name, _)| *name == suffix) {
         return Some(number.parse::<f64>().ok()? * 1024_f64.powi(power));
     }
+
     let mut decimal = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"].into_iter().zip(-3..);
     let exponent: i32 = match decimal.find(|(name, _)| *name == suffix) {
         Some((_, power)) => 3 * power,

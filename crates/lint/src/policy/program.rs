@@ -52,6 +52,7 @@ impl Policy {
             let literal = Json::from(rule.message.as_str()).to_string();
             Ok((compile(&rule.expression)?, compile(rule.message_expression.as_ref().unwrap_or(&literal))?))
         };
+
         Ok(Self {
             conditions: spec.match_conditions.iter().map(|rule| compile(&rule.expression)).collect::<Result<_, _>>()?,
             variables: spec.variables.iter().map(variable).collect::<Result<_, Failure>>()?,
@@ -68,21 +69,25 @@ impl Policy {
     pub(super) fn apply(&self, settings: &Context<'_, '_>, pod: &mut Json) -> Result<Option<String>, Failure> {
         let mut context = settings.new_inner_scope();
         context.add_variable_from_value("object", to_cel(pod));
+
         for condition in &self.conditions {
             if !evaluate::<bool>(condition, &context)? {
                 return Ok(None);
             }
         }
+
         self.define_variables(&mut context)?;
         for mutation in &self.mutations {
             let patch: json_patch::Patch = evaluate(mutation, &context)?;
             json_patch::patch(pod, &patch).map_err(Failure::evaluator)?;
         }
+
         for (condition, message) in &self.validations {
             if !evaluate::<bool>(condition, &context)? {
                 return evaluate(message, &context).map(Some);
             }
         }
+
         Ok(None)
     }
 
@@ -99,8 +104,10 @@ impl Policy {
             {
                 Arc::make_mut(items).sort_by(|a, b| a.partial_cmp(b).unwrap_or(std::cmp::Ordering::Equal));
             }
+
             context.add_variable_from_value(format!("variables.{name}"), value);
         }
+
         Ok(())
     }
 }

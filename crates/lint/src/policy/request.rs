@@ -28,18 +28,22 @@ impl Request {
             let entries = pod.node.at(&["metadata", field]).into_iter().flat_map(Node::entries);
             entries.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
         };
+
         let mut spec = Json::Object(pod.node.at(&["spec"]).map(fields).unwrap_or_default());
         if spec["dnsPolicy"].is_null() {
             spec["dnsPolicy"] = json!("ClusterFirst");
         }
+
         for container in pod.containers() {
             if let Some(fields) = spec[container.list][container.index].as_object_mut() {
                 fields.insert("name".to_owned(), json!(container.name));
             }
         }
+
         if object.kind == "StatefulSet" {
             add_claims(&mut spec, object.node.items_at(&["spec", "volumeClaimTemplates"]));
         }
+
         let field = "automountServiceAccountToken";
         let of_account = account.map(|account| account.text_at(&[field]).is_none() || account.is_true_at(&[field]));
         let mounts_token = spec[field].as_bool().or(of_account);
@@ -51,10 +55,12 @@ impl Request {
         if self.pod.len() > POD_BYTES_MAX {
             return Err(Failure::TooLarge);
         }
+
         let mut pod: Json = serde_json::from_str(&self.pod).map_err(Failure::evaluator)?;
         if has_token {
             add_token(&mut pod["spec"]);
         }
+
         Ok(pod)
     }
 }
@@ -77,6 +83,7 @@ fn add_token(spec: &mut Json) {
             }
         }
     }
+
     if let Some(volumes) = list(spec, "volumes") {
         volumes.push(json!({"name": TOKEN_VOLUME, "projected": {}}));
     }

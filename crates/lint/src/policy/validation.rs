@@ -28,6 +28,7 @@ pub(super) fn error_in_completed(pod: &Json) -> Option<String> {
     if CONTAINER_LISTS.iter().flat_map(|list| items(&spec[list])).any(has_files_at_path_of_token) {
         return Some("vault-secrets-path is the directory of the token: choose another path".to_owned());
     }
+
     let is_set = |name: &&str| pod["metadata"]["annotations"][format!("{PREFIX}{name}")].is_string();
     let name = ["cpu", "memory"].into_iter().filter(is_set).find(|name| exceeds_pod_level(spec, name))?;
     Some(format!("With vault-{name}, the containers need more than spec.resources has: lower it, or remove it"))

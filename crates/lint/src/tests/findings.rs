@@ -14,6 +14,7 @@ fn with_values(values: &[&str], objects: &[Value]) -> Vec<String> {
         std::fs::write(&path, text).unwrap();
         arguments.push(format!("--values={}", path.display()));
     }
+
     codes_with(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), &stream(objects))
 }
 
@@ -70,10 +71,12 @@ fn each_workload_is_known() {
         object["apiVersion"] = json!(version);
         let typed_list = json!({"apiVersion": version, "kind": format!("{kind}List"), "items": [object]});
         object["kind"] = json!(kind);
+
         for input in [json!({"kind": "List", "items": [object]}), typed_list, object.clone()] {
             assert!(fixed_text(&stream(std::slice::from_ref(&input))).contains(LABEL), "{kind}");
             assert_eq!(codes(&[input]), ["no-label"], "{kind}");
         }
+
         object["apiVersion"] = json!("other.example/v1");
         assert_eq!(codes(&[object.clone()]), [if kind == "Pod" { "unknown-kind" } else { "no-label" }]);
         assert_eq!(codes(&[ignored(object)]), NONE);
@@ -95,6 +98,7 @@ fn pod_reads_only_its_namespace() {
         object["metadata"]["namespace"] = json!(namespace);
         object
     };
+
     let pod = || in_namespace(with_key_of("db"), "a");
     let plain = in_namespace(secret("db", &[("password", "CANARY")]), "a");
     assert_eq!(codes(&[plain, in_namespace(db(), "b"), pod()]), ["unread-object"]);
@@ -126,6 +130,7 @@ fn malformed_reference_is_an_error_without_its_text() {
     ] {
         assert_eq!(codes(&[config_map("a", text), pod()]), ["malformed"], "{text}");
     }
+
     let unencoded =
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"password": REFERENCE}});
     assert_eq!(codes(&[unencoded, labelled(with_key_of("db"), &[("resolve", "secret/db")])]), ["malformed"]);
@@ -136,9 +141,11 @@ fn variables_and_objects_agree_with_the_table() {
     for row in include_str!("../../../references/cases.tsv").lines().filter(|row| !row.starts_with('#')) {
         let [mutating, .., object, value] = row.split('\t').collect::<Vec<_>>()[..] else { panic!("{row}") };
         let is_malformed = |objects: &[Value]| codes(objects).contains(&"malformed".to_owned());
+
         // What the policy leaves as text, and an object does not, reaches the application as text.
         let fails = mutating == "refused" || object == "refused" || mutating == "text" && object == "reference";
         assert_eq!(is_malformed(&[labelled(with_variable(value), &[])]), fails, "{value}");
+
         let pod = labelled(with_key_of("db"), &[("resolve", "secret/db")]);
         assert_eq!(is_malformed(&[secret("db", &[("password", value)]), pod]), object == "refused", "{value}");
     }
@@ -152,6 +159,7 @@ fn lines_of_annotations_are_checked() {
     {
         assert_eq!(with("secret-env", lines), ["malformed"], "{lines}");
     }
+
     assert_eq!(with("secret-env", "# a\r\napp/A=secret/a#k # b\r\nB=\"${vault:secret/a#k encode=url} # c\""), NONE);
     assert_eq!(with("secret-files", "a=secret/CANARY"), ["malformed"]);
     assert_eq!(with("resolve", "secret/typo"), ["refused-pod"]);
@@ -175,9 +183,11 @@ fn hash_of_a_reference_is_an_error() {
         assert_eq!(with_values(&values, &[config_map("acl", &text)]), ["hashed", "missing-value"]);
         assert_eq!(codes(&[config_map("acl", &text), ignored(db())]), ["hashed"]);
     }
+
     let mut pod = labelled(with_variable(REFERENCE), &[]);
     pod["spec"]["template"]["metadata"]["annotations"]["checksum/password"] = json!(sha256);
     assert_eq!(with_values(&values, &[secret("users", &[("a", &bcrypt("other"))]), pod]), ["unexplained-hash"]);
+
     let from_set = [config_map("acl", &bcrypt(REFERENCE)), ignored(db())];
     assert_eq!(with_values(&["other: vault:secret/b#k"], &from_set), ["hashed", "missing-value"]);
     assert_eq!(codes(&from_set[..1]), ["unexplained-hash"]);
@@ -190,6 +200,7 @@ fn no_encoding_fits_a_url_and_a_variable() {
         let url = labelled(with_variable(&format!("db://app:{value}@db")), &[]);
         [secret("db", &[("password", value)]), labelled(with_key_of("db"), lines), url]
     };
+
     let mixed = objects(&[("resolve", "secret/db")]);
     assert_eq!(codes(&mixed), ["wrong-encoding"]);
     assert_eq!(codes(&mixed[..2]), NONE);
@@ -204,12 +215,15 @@ fn escapes_that_a_file_keeps_get_advice() {
             labelled(with_volume(json!({"configMap": {"name": "a"}})), &[("resolve", "configmap/a"), ("keep", "true")]);
         codes(&[config_map("a", &text.replace('R', &format!("${{vault:secret/a#k encode={encoding}}}"))), pod])
     };
+
     for (text, encoding) in [("a: it's\nb: 'R'", "json"), ("- 'user:R'", "json"), ("password='R'", "mysql")] {
         assert_eq!(with(text, encoding), ["wrong-encoding"], "{text}");
     }
+
     for text in ["a: R", "a = R", "get(\"R\")"] {
         assert_eq!(with(&format!("url: db://:R@db\n{text}"), "url"), ["wrong-encoding"], "{text}");
     }
+
     assert_eq!(with("a: \"R:R@db\"\nb: db://db?password=R", "url"), NONE);
     for text in ["a: 'b'\nc: R", "a: \"R\"", "a: '{\"b\": \"R\"}'"] {
         assert_eq!(with(text, "json"), NONE, "{text}");
@@ -258,9 +272,11 @@ fn certificate_options_are_checked_like_the_others() {
     let with_files = |lines| codes(&[labelled(with_variable("a"), &[("secret-files", lines)])]);
     let valid = "a/=pki/issue/a format=tls mode=0444\nb=pki/issue/a format=pkcs12\nc=secret/a#k encode=pkcs12";
     assert_eq!(with_files(valid), NONE);
+
     for line in ["a=pki/issue/a format=tls", "a/=pki/issue/a format=pkcs12", "a=secret/a#k encode=pkcs12 encode=url"] {
         assert_eq!(with_files(line), ["malformed"], "{line}");
     }
+
     assert_eq!(with_files("a=pki/issue/a?alt_names=b#certificate\nb=pki/issue/a#private_key"), ["key-mismatch"]);
     assert_eq!(codes(&[labelled(with_variable("vault:secret/a#k encode=pkcs12"), &[])]), ["malformed"]);
 }
@@ -273,14 +289,17 @@ fn pod_is_refused_as_the_api_server_would() {
         assert_eq!(codes_with(&[], &quoted), NONE);
         assert_eq!(codes_with(&[], &quoted.replace('\'', "")), ["refused-pod"], "{name}");
     }
+
     let path = ("secrets-path", "/var/run/secrets/boostport.com");
     let at_token = [("credentials", "token"), ("secret-files", "a=secret/a#k"), path];
     assert_eq!(codes(&[pod(&at_token)]), ["refused-pod"]);
+
     for (request, expected) in [("50m", &["refused-pod"][..]), ("0.1", &[])] {
         let mut object = pod(&[("cpu", "100m")]);
         object["spec"]["template"]["spec"]["resources"] = json!({"requests": {"cpu": request}});
         assert_eq!(codes(&[object]), expected);
     }
+
     let with_null = json!({"env": [{"name": "A", "value": REFERENCE, "valueFrom": null}]});
     assert_eq!(codes(&[labelled(deployment(with_null, &json!([])), &[])]), NONE);
 }

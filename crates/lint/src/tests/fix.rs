@@ -43,6 +43,7 @@ fn only_the_new_lines_differ() {
 ",
     );
     assert_eq!(fixed_text(&input), expected);
+
     let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
     assert_eq!(fixed_text(&windows(&input)), windows(&expected));
 }
@@ -159,8 +160,10 @@ fn projected_volume_gets_all_its_sources() {
 fn remaining_error_leaves_no_output() {
     let mut injected = annotated(with_key_of("db"), &[("init-container", "install")]);
     injected["spec"]["template"]["spec"]["initContainers"] = json!([{"name": "install"}]);
+
     let mut windows = with_key_of("db");
     windows["spec"]["template"]["spec"]["os"] = json!({"name": "windows"});
+
     for (pod, words) in [(injected, "its own init container"), (windows, "needs Linux"), (with_variable("a"), "No pod")]
     {
         let output = run(&["--fix", "--approle=a"], stream(&[db(), pod, with_variable(REFERENCE)]));
@@ -172,9 +175,11 @@ fn remaining_error_leaves_no_output() {
 fn patches_have_the_same_changes() {
     let mut pod = with_env_from("db");
     pod["metadata"]["name"] = json!("a.b");
+
     let output = run(&["--fix", "--approle=shop.web", "--patches"], stream(&[db(), pod.clone()]));
     let patches = &documents(&output.out)[0]["patches"];
     assert!(patches[0]["target"].is_null(), "Kustomize would accept a target that matches nothing");
+
     let mut expected = fixed(&[db(), pod])["metadata"].take();
     expected["labels"].as_object_mut().unwrap().remove("app");
     assert_eq!(documents(patches[0]["patch"].as_str().unwrap())[0]["spec"]["template"], json!({"metadata": expected}));

@@ -11,6 +11,7 @@ fn refusal(input: impl AsRef<[u8]>) -> String {
 fn notation_does_not_change_the_result() {
     let objects = [secret("db", &[("password", REFERENCE)]), with_key_of("db"), config_map("a", "---\n😀")];
     let yaml = stream(&objects);
+
     let line = regex::Regex::new("input:[0-9]+").unwrap();
     let without_lines = |input: &str| line.replace_all(&run(&[], input).out, "").into_owned();
     let [first, second, third] = &objects;
@@ -55,6 +56,7 @@ fn unreadable_input_exits_with_2() {
     ] {
         assert!(refusal(input).contains(expected), "{}", refusal(input));
     }
+
     let output = run(&["-o", "json", "/no/such/file"], "");
     assert!(output.code == 2 && output.out.contains("\"error\": \"cannot read /no/such/file"));
 }
@@ -65,13 +67,16 @@ fn each_limit_has_a_refusal() {
     assert_eq!(run(&[], format!("kind: A\na: {}", nested(DEPTH_MAX - 1))).code, 0);
     assert!(refusal(format!("kind: A\na: {}", nested(DEPTH_MAX))).contains("128 levels"));
     assert!(refusal(format!("kind: A\na: &a {}\nb: [*a]", nested(DEPTH_MAX - 1))).contains("128 levels"));
+
     let aliases: String = (1..30).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)).collect();
     assert!(refusal(format!("kind: A\na0: &a0 []\n{aliases}")).contains("each alias counts"));
     assert!(refusal(vec![b'#'; INPUT_BYTES_MAX + 1]).contains("more than 64 MiB"));
+
     let hash = format!("$2a$31${}", ".".repeat(53));
     assert!(
         refusal(stream(&[with_variable(REFERENCE), config_map("a", &hash)])).contains("bcrypt hashes in ConfigMap a")
     );
+
     let names: Vec<String> = (0..2_500).map(|n| n.to_string()).collect();
     let keys: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "")).chain([("k", REFERENCE)]).collect();
     let pod = deployment(json!({"envFrom": vec![json!({"secretRef": {"name": "db"}}); 2_500]}), &json!([]));
@@ -86,6 +91,7 @@ fn input_is_read_as_helm_reads_it() {
     let expected =
         json!({"kind": "A", "a": "é", "b": "it's \\' '", "c": ["cat", "-"], "d": ["-", "a"], "e": "\"a\"# \\'\n"});
     assert_eq!(documents(&text), [expected.clone(), expected]);
+
     let values = file(format!("{fields}password: {REFERENCE}"));
     assert_eq!(codes_with(&["--values", values.path().to_str().unwrap()], "kind: A"), ["missing-value"]);
 }

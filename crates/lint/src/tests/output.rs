@@ -46,6 +46,7 @@ fn references_are_listed_for_each_workload() {
         [("secret-files", "all/=kv/b?version=2"), ("secret-env", "B=kv/c?namespace=team#k"), ("approle", "a.b")];
     let mut web = labelled(with_variable(REFERENCE), &options);
     web["spec"]["template"]["spec"]["serviceAccountName"] = json!("web");
+
     let output = run(&["--references", "--fix", "--role=new"], format!("{RELEASE}{}", stream(&[web])));
     let expected = "\
 NAMESPACE  WORKLOAD        SERVICE-ACCOUNT  ROLE  PATH            KEY

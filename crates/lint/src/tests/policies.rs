@@ -36,6 +36,7 @@ fn outline(pod: &Value) -> Value {
         mounts.as_array_mut().unwrap().retain(|path| !path.as_str().unwrap().ends_with("/serviceaccount"));
         json!([container["name"], container["securityContext"], plan, mounts])
     };
+
     let spec = &pod["spec"];
     let variables = each(&spec["containers"], &|container| each(&container["env"], &|one| one["name"].clone()));
     json!([
@@ -136,6 +137,7 @@ fn huge_pod_gets_a_result_or_advice() {
     let nested = (0..110).fold(json!(1), |inner, _| json!([inner]));
     assert_eq!(codes(&[with(json!({"env": variables, "other": nested}))]), ["refused-pod"]);
     assert!(run(&[], with(json!({"image": "a".repeat(1_500_000)})).to_string()).out.contains("the pod is too large"));
+
     let lines = "\n".repeat(60_000);
     assert!(run(&[], with_options(&[("secret-env", &lines)]).to_string()).out.contains("the pod is too large"));
 }

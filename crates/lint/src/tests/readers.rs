@@ -115,6 +115,7 @@ fn existing_objects_count_and_are_not_printed() {
         assert_eq!(*option(&fixed["spec"]["template"], "resolve"), "secret/db");
         assert!(!output.out.contains("secret/a#k"));
     }
+
     let replacement = secret("db", &[("password", "CANARY")]);
     assert_eq!(codes_with(&[&existing], &stream(&[replacement, with_key_of("db")])), NONE);
 }

@@ -47,8 +47,10 @@ fn doubtful_policy_is_not_printed() {
 fn unseen_object_stops_the_policy() {
     let mut other = with_variable("vault:secret/a#k");
     other["metadata"]["name"] = json!("other");
+
     let mut labelled = with_key_of("own");
     labelled["spec"]["template"]["metadata"]["labels"]["pod.boostport.com/vault-approle"] = json!("shop.web");
+
     let existing = file(stream(&[secret("own", &[("password", "vault:secret/b#k")])]));
     for reader in [with_key_of("own"), labelled] {
         let objects = [other.clone(), reader];

@@ -19,6 +19,7 @@ pub(crate) fn without_helm_notes(text: &str) -> Zeroizing<String> {
         parts.extend(["# ", line]);
         rest = &rest[line.len()..];
     }
+
     parts.push(rest);
     parts.concat().into()
 }
@@ -40,9 +41,11 @@ pub(crate) fn repaired(input: &Input) -> Input {
             }
             _ => break,
         };
+
         text = parts.concat().into();
         start += document;
     }
+
     Input::new(input.name.clone(), text)
 }
 
@@ -56,6 +59,7 @@ fn first_error(text: &str) -> Option<(usize, ScanError)> {
             Err(error) => return Some((document, error)),
         }
     }
+
     None
 }
 

@@ -29,6 +29,7 @@ impl Input {
         let mut parts = Vec::new();
         let mut old_breaks = self.line_breaks().iter().copied().peekable();
         let mut new_breaks = Vec::new();
+
         let mut copied = 0;
         let mut written = 0;
         let last = ((self.text.len(), usize::MAX), "");
@@ -39,9 +40,11 @@ impl Input {
                 // All of the new text counts as the first line that it replaces.
                 new_breaks.push(if old < start { written + (old - copied) } else { new_end.saturating_sub(1) });
             }
+
             copied = end;
             written = new_end;
         }
+
         Self { name: self.name.clone(), text: parts.concat().into(), line_breaks: new_breaks.into() }
     }
 

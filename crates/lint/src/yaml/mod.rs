@@ -118,6 +118,7 @@ impl Node {
         if !visit(path, self) {
             return;
         }
+
         let items = self.items().iter().enumerate().map(|(index, item)| (Step::Index(index), item));
         for (step, child) in items.chain(self.entries().map(|(key, value)| (Step::Key(key), value))) {
             path.push(step);
@@ -137,5 +138,6 @@ pub(crate) fn show(path: &[Step<'_>]) -> String {
             Step::Index(index) => text += &format!("[{index}]"),
         }
     }
+
     text
 }

@@ -55,10 +55,12 @@ pub(crate) fn parse(input: &Input, used: &mut Budget) -> Result<Vec<Document>, I
             deepest: 0,
             is_simple: true,
         };
+
         if let Err(problem) = builder.documents(&mut documents) {
             return Err(input.error_at(builder.span.start, problem));
         }
     }
+
     Ok(documents)
 }
 
@@ -72,6 +74,7 @@ fn json_values(text: &str) -> Option<Vec<Range<usize>>> {
     if !json.starts_with('{') {
         return None;
     }
+
     let offset = text.len() - json.len();
     let mut values = serde_json::Deserializer::from_str(json).into_iter::<IgnoredAny>();
     let mut parts = Vec::new();
@@ -81,6 +84,7 @@ fn json_values(text: &str) -> Option<Vec<Range<usize>>> {
         parts.push(offset + start..offset + values.byte_offset());
         start = values.byte_offset();
     }
+
     Some(parts)
 }
 
@@ -96,9 +100,11 @@ impl<'a> Builder<'a> {
                     self.is_simple = true;
                     let root = self.node(first, 1)?;
                     self.anchors = HashMap::new();
+
                     let comments = self.text.get(comments_start..root.span.start).unwrap_or_default();
                     let template = comments.lines().find_map(|line| line.strip_prefix("# Source: ")).map(str::to_owned);
                     comments_start = root.span.end;
+
                     if root.text().is_some() || !matches!(root.value, Value::Scalar(_)) {
                         documents.push(Document { root, is_simple: self.is_simple, template });
                     }
@@ -128,6 +134,7 @@ impl<'a> Builder<'a> {
         let used_before = *self.used;
         let deepest_before = std::mem::take(&mut self.deepest);
         self.count(Budget { nodes: 1, bytes: 0 }, depth)?;
+
         let (value, anchor) = match first {
             Event::Scalar(text, style, anchor, tag) => {
                 self.count(Budget { nodes: 0, bytes: text.len() }, depth)?;
@@ -140,6 +147,7 @@ impl<'a> Builder<'a> {
             Event::Alias(anchor) => (self.alias(anchor, depth)?, 0),
             _ => return Err(Problem::Syntax("a value is missing".to_owned())),
         };
+
         let node = Node { span: start..self.span.end.max(start), value };
         if anchor != 0 {
             self.is_simple = false;
@@ -147,6 +155,7 @@ impl<'a> Builder<'a> {
                 Budget { nodes: self.used.nodes - used_before.nodes, bytes: self.used.bytes - used_before.bytes };
             self.anchors.insert(anchor, Anchor { node: node.clone(), size, height: self.deepest - depth });
         }
+
         self.deepest = self.deepest.max(deepest_before);
         Ok(node)
     }
@@ -180,6 +189,7 @@ impl<'a> Builder<'a> {
             let is_merge = name.is_plain && *name.text == "<<";
             let has_colon = self.text[key.span.end..].trim_start_matches(' ').starts_with(':');
             self.is_simple &= has_colon && !is_merge && name.tag.is_none();
+
             let first = self.next()?;
             let value = self.node(first, depth + 1)?;
             if is_merge {
@@ -194,6 +204,7 @@ impl<'a> Builder<'a> {
         self.used.nodes += size.nodes;
         self.used.bytes += size.bytes;
         self.deepest = self.deepest.max(depth);
+
         if depth > DEPTH_MAX {
             Err(Problem::Depth)
         } else if self.used.nodes > NODES_MAX || self.used.bytes > INPUT_BYTES_MAX {
@@ -209,6 +220,7 @@ fn with_merged(own: Vec<(Node, Node)>, merged: &[Node]) -> Vec<(Node, Node)> {
     if merged.is_empty() {
         return own;
     }
+
     let mut seen: HashSet<Option<&str>> = own.iter().map(|(key, _)| key.text()).collect();
     let sources = merged.iter().flat_map(|source| std::iter::once(source).chain(source.items()));
     let added: Vec<_> = sources.flat_map(Node::pairs).filter(|(key, _)| seen.insert(key.text())).cloned().collect();

@@ -52,6 +52,7 @@ fn one_line(scalar: &Scalar) -> String {
     let is_word = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "./_-,".contains(c))
         && !KEYWORDS.iter().any(|keyword| text.eq_ignore_ascii_case(keyword));
+
     // Only a number, a Boolean and null need to stay plain. They have none of these characters.
     let may_be_typed =
         !text.is_empty() && text != "-" && !text.contains(|c: char| c.is_whitespace() || ":?".contains(c));
@@ -65,6 +66,7 @@ fn literal(text: &str, column: usize) -> Option<String> {
     if !is_printable || !lines.starts_with(|c: char| c.is_ascii_graphic()) || lines.ends_with(['\n', ' ']) {
         return None;
     }
+
     let indent = format!("\n{}", " ".repeat(column));
     Some(format!("|{indent}{}", lines.replace('\n', &indent)))
 }
@@ -83,6 +85,7 @@ impl From<&serde_json::Value> for Node {
             }
             other => return scalar(&other.to_string(), true),
         };
+
         Self { span: 0..0, value }
     }
 }

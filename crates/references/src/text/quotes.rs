@@ -43,6 +43,7 @@ impl Reader {
             self.is_escaped = false;
             return;
         }
+
         match (self.open, c) {
             (Quotes::None | Quotes::Double, '\\') => self.is_escaped = true,
             (Quotes::None, '#') => self.is_comment = self.previous.is_none_or(char::is_whitespace),

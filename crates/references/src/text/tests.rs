@@ -111,6 +111,7 @@ fn url_encoded_reference_is_found() {
     ] {
         assert_eq!(shown(text), expected);
     }
+
     for text in ["%24%24%7Bvault%3Akv%2Fa%23k%7D", "vault%3A%3Akv%2Fa%23k", "%2F%2Fvault%3A8200%2Fui%23a", "vault%3Aa"]
     {
         assert_eq!(shown(text), text);

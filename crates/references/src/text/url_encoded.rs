@@ -33,6 +33,7 @@ fn at(before: &str, rest: &str) -> Option<Found> {
         let (encoded, _) = of_url_join.split_once(CLOSING).filter(|_| without_dollar(outside).is_none())?;
         return Some(Found { range: outside.len()..body + encoded.len() + CLOSING.len(), words: Ok(decode(encoded)?) });
     }
+
     let is_password = before.ends_with(':') && rest[of_url_join.len()..].starts_with('@');
     let encoded = if is_password { of_url_join } else { rest.split(|c| !is_encoded(c)).next()? };
     let words = decode(encoded)?;
@@ -56,6 +57,7 @@ fn decode(encoded: &str) -> Option<String> {
     if words.starts_with([':', ' ']) || is_address(&words) || well_formed(&words).is_none() {
         return None;
     }
+
     // The chart may put the same value into a file, and the encoding is meant for that.
     let is_kept = |word: &&str| !word.starts_with("encode=") || *word == "encode=base64";
     Some(words.split_whitespace().filter(is_kept).chain(["encode=url"]).collect::<Vec<_>>().join(" "))

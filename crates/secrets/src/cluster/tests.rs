@@ -31,6 +31,7 @@ fn page(nodes: &[&str], next: &str) -> Response<String> {
         let spec = json!({"nodeName": node, "initContainers": containers});
         json!({"metadata": {"namespace": "shop", "name": node}, "spec": spec, "status": {"initContainerStatuses": statuses}})
     };
+
     Response::new(
         json!({"metadata": {"continue": next}, "items": nodes.iter().map(pod).collect::<Value>()}).to_string(),
     )
@@ -68,10 +69,12 @@ async fn silent_nodes_cost_one_time_limit() {
         0 => Some(page(&["dead-1", "dead-2", "working"].repeat(100), "")),
         _ => url.contains("/working/").then(|| Response::new(SUMMARY.to_owned())),
     });
+
     let begin = Instant::now();
     let mut pods = cluster.pods().await.unwrap();
     cluster.read_logs(&mut pods, &Selection::default()).await;
     assert_eq!(begin.elapsed(), LOG_LIMIT);
+
     for pod in pods {
         let expected = if pod.node == "working" { State::Current } else { State::Unknown };
         assert_eq!(state(&pod), expected);

@@ -83,6 +83,7 @@ impl Credentials {
                 {
                     *token = current;
                 }
+
                 bearer(token)
             }
             Self::Plugin { plugin, login, is_refused } => {

@@ -164,6 +164,7 @@ impl Settings<'_> {
                 for path in entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file()) {
                     all.extend(read("VAULT_CAPATH", &path)?.iter().chain(b"\n"));
                 }
+
                 Ok(all)
             }
             (None, None, None) => Ok(Vec::new()),

@@ -37,6 +37,7 @@ async fn ask(sources: &[&str], script: fn(&str) -> (&str, &str)) -> (Answers, Ve
     let answers = vault
         .ask(sources.iter().map(|text| references::parse(text).unwrap().source).collect(), Scope::KvAndStaticRoles)
         .await;
+
     let mut seen = seen.lock().unwrap().clone();
     seen.sort();
     (answers, seen)

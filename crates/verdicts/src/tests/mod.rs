@@ -59,6 +59,7 @@ fn pod(message: &str) -> Value {
 fn with_sidecar(exited: i64, started: i64) -> Value {
     let mut pod = pod(&line(&kv(1)));
     let init = pod["spec"]["initContainers"][0].clone();
+
     let mounts = json!([{"name": "files", "mountPath": "/vault/secrets"}]);
     pod["spec"]["initContainers"] =
         json!([init, {"name": "keep", "args": ["keep"], "env": init["env"], "volumeMounts": mounts}]);
@@ -66,6 +67,7 @@ fn with_sidecar(exited: i64, started: i64) -> Value {
         {"name": "app", "state": {"running": {"startedAt": time(started)}}, "lastState": {"terminated": {"finishedAt": time(exited)}}},
         {"name": "keep", "state": {"running": {}}},
     ]);
+
     pod
 }
 
@@ -171,6 +173,7 @@ fn older_release_tells_its_age_and_expiry() {
     assert_eq!(state(&pod("attempt=a"), ""), Unknown);
     assert_eq!(verdict(&pod("expires=2000"), "", Content::Denied).detail, "2 hours ago");
     assert_eq!(verdict(&pod(""), "", present(2, 101_000_000, "k")).state, Outdated);
+
     let mut elsewhere = pod("");
     let env = elsewhere["spec"]["initContainers"][0]["env"].as_array_mut().unwrap();
     env.push(json!({"name": "VAULT_ADDR", "value": "https://other"}));
@@ -205,8 +208,10 @@ fn only_a_mounted_file_keeps_its_old_value() {
     ] {
         let mut pod = with_sidecar(0, 101);
         pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "files", field: sub_path}]);
+
         let verdict = verdict(&pod, &line(&secret), present(2, 2, "k"));
         assert!(verdict.state == expected && verdict.detail.contains(words), "{sub_path}: {verdict:?}");
+
         if sub_path.is_empty() {
             assert_eq!(
                 state(&pod, &format!("secrets={}", json!({"sources": [secret], "awaitsReaction": true}))),

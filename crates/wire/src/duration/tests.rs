@@ -11,6 +11,7 @@ fn nanos(text: &str) -> i128 {
 #[test]
 fn durations_that_go_accepts() {
     const S: i128 = 1_000_000_000;
+
     for (text, expected) in [
         ("0", 0),
         ("+0", 0),

@@ -21,6 +21,7 @@ fn error(body: &str) -> DecodeError {
 #[test]
 fn encoding_matches_the_go_version() {
     assert_eq!(encoded(&sample()), SAMPLE.as_bytes());
+
     let mut push = sample();
     push.creation_time = "2026-11-23T13:59:10.014191553Z".parse().unwrap();
     push.ttl_secs = 120;
@@ -38,6 +39,7 @@ fn newer_fields_come_last_if_set() {
     push.pod_uid = Some("uid".into());
     push.vault_server_name = Some("vault.internal".into());
     push.vault_index = Some("djE6".into());
+
     let head = &SAMPLE[..SAMPLE.len() - 1];
     assert_eq!(
         std::str::from_utf8(&encoded(&push)).unwrap(),
@@ -70,6 +72,7 @@ fn push_with_the_longest_bundle_fits() {
         vault_index: long(),
         ..sample()
     };
+
     let length = encoded(&push).len();
     assert!((BODY_BYTES_MAX - (4 << 10)..=BODY_BYTES_MAX).contains(&length), "{length}");
 }
@@ -92,11 +95,13 @@ fn decode_errors_never_contain_values() {
         assert!(matches!(error(body), DecodeError::Json { .. }), "{body}");
         assert!(!error(body).to_string().contains("SECRET"));
     }
+
     assert!(matches!(error(&format!("{SAMPLE}{SAMPLE}")), DecodeError::Json { .. }));
     assert_eq!(error("{}"), DecodeError::Missing("token"));
     assert_eq!(error(r#"{"token":""}"#), DecodeError::Missing("token"));
     assert_eq!(error(r#"{"token":"t"}"#), DecodeError::Missing("creationTime"));
     assert_eq!(error(r#"{"token":"t","creationTime":"yesterday"}"#), DecodeError::Invalid("creationTime"));
+
     let with = |rest: &str| format!(r#"{{"token":"t","creationTime":"2026-11-23T13:57:34Z"{rest}}}"#);
     assert_eq!(error(&with("")), DecodeError::Missing("vaultAddr"));
     assert_eq!(error(&with(r#","vaultAddr":null"#)), DecodeError::Missing("vaultAddr"));

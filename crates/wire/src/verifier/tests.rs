@@ -59,8 +59,10 @@ fn wildcard_covers_one_label_as_in_go() {
         let (ca, leaf) = issued(pattern);
         assert_eq!(verify(&ca.pem, &leaf, name).is_ok(), covered, "{pattern} {name}");
     }
+
     let (_, leaf) = issued("*.vault");
     assert!(verify(&issued("vault").0.pem, &leaf, "vault.vault").is_err(), "of another CA");
+
     let own = self_signed("*.vault", true, 2030);
     assert!(verify(&own.pem, &own, "vault.vault").is_ok(), "its own CA");
 }
@@ -73,9 +75,11 @@ fn server_certificate_in_the_bundle_is_trusted() {
         assert!(verify(&format!("{}{}", other.pem, own.pem), &own, "vault").is_ok());
         assert!(verify(&own.pem, &own, "other").is_err(), "another name");
         assert!(verify(&other.pem, &own, "vault").is_err(), "another key");
+
         let old = self_signed("vault", is_ca, 2020);
         assert!(verify(&old.pem, &old, "vault").is_err(), "expired");
     }
+
     // The issuer does not have to be in the bundle.
     let (_, leaf) = issued("vault");
     assert!(verify(&leaf.pem, &leaf, "vault").is_ok());
@@ -85,6 +89,7 @@ fn server_certificate_in_the_bundle_is_trusted() {
 #[test]
 fn certificate_in_the_bundle_must_be_for_servers() {
     use ExtendedKeyUsagePurpose::{Any, ClientAuth, CodeSigning, ServerAuth};
+
     for (is_ca, usages, is_accepted) in [
         (true, vec![ClientAuth, ServerAuth], true),
         (true, vec![Any], true),

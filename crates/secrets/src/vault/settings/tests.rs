@@ -8,8 +8,10 @@ fn variables<'a>(all: &'a [(&str, &str)]) -> impl Fn(&str) -> Option<String> + '
 async fn token_belongs_to_the_address() {
     let home = tempfile::tempdir().unwrap();
     std::fs::write(home.path().join(".vault-token"), "file\r\n").unwrap();
+
     let configuration = home.path().join("with-helper");
     std::fs::write(&configuration, "# token_helper = \"false\"\ntoken_helper = \"echo\"\n").unwrap();
+
     let both = [("VAULT_ADDR", "v"), ("VAULT_TOKEN", "vault"), ("BAO_TOKEN", "bao"), ("BAO_ADDR", "b/")];
     for (all, address, token) in [
         (&both[..], "b", "bao"),
