@@ -48,6 +48,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let metrics = Arc::new(Metrics::new(clock.clone())?);
     let tasks = Tasks::default();
+
     let rules = bindings::start(config.bindings.as_ref(), &config.vault.wrapping_ttl, &metrics, &tasks)?;
     let kube = client::connect().await?;
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
@@ -90,6 +91,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
             startup: &state.startup,
             tasks: &tasks,
         };
+
         let node = raft_node::start(&config, peers, &volume, identity, raft_stop.clone()).await?;
         let authentication =
             authentication::start(&config, node.certificate.clone(), issuer.clone(), &kube, &metrics, &tasks).await?;
@@ -108,6 +110,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
         Some(Err(error)) => Err(error),
         Some(Ok((node, authentication))) => {
             state.raft.get_or_init(|| node.handle.clone());
+
             let recent_events = Arc::<RecentEvents>::default();
             let ports = Ports {
                 feed,

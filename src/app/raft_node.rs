@@ -72,6 +72,7 @@ pub(super) async fn start(
     let Peers { directory, uid, is_alone, ip } = peers;
     let scope = options::scope(config);
     let now = identity.clock.now();
+
     let certificate = identity::establish(identity).await?;
     let identity = certificate.clone().filter(|_| !is_alone);
     let store = open(&config.raft_dir).await?;
@@ -84,6 +85,7 @@ pub(super) async fn start(
         now,
     };
     let marker = marker::claim(&store, claimant.clone()).await?;
+
     let boot = BootId(random.next_u64());
     let node = marker.node;
     let bound_to_pod = claimant.bound_to_pod;
@@ -116,6 +118,7 @@ pub(super) async fn start(
 
     let (service, handle, leaderships) = Service::new(options);
     let (thread, task) = RaftThread::start(service.run(stop)).map_err(Error::Threads)?;
+
     Ok(Node {
         handle,
         leaderships,

@@ -63,11 +63,13 @@ impl MetricsTls {
         let clients = if tls.clients.is_some() { Clients::Pending } else { Clients::Any };
         let parts = Mutex::new(Parts { certificate: None, clients });
         let this = Arc::new(Self { parts, config: watch::Sender::new(None), metrics, clock });
+
         match &tls.clients {
             None => {}
             Some(ClientCas::File(path)) => {
                 let watched = WatchedFiles::new([path.clone()]);
                 this.trust_cas_from_file(path)?;
+
                 let own = Arc::clone(&this);
                 let file = path.clone();
                 let load = move || own.trust_cas_from_file(&file);
@@ -90,6 +92,7 @@ impl MetricsTls {
             ServingCertificate::Files { cert, key } => {
                 let watched = WatchedFiles::new([cert.clone(), key.clone()]);
                 this.load_certificate_files(cert, key)?;
+
                 let own = Arc::clone(&this);
                 let files = (cert.clone(), key.clone());
                 let load = move || own.load_certificate_files(&files.0, &files.1);

@@ -123,6 +123,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         stop: watch::Sender::new(false),
         now,
     };
+
     if let ControlFlow::Break(result) = driver.step_machine(first_event, Clocks::read()) {
         return result;
     }

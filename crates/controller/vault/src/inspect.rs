@@ -214,6 +214,7 @@ impl Inspector<'_> {
         }
 
         findings.extend(self.check_changes(roles.iter().map(|(role, _)| *role)).await);
+
         for (role, pods) in &roles {
             let mut finding = self.check_role(role, pods, &granted).await;
             if !requested_roles.roles.contains_key(role) {

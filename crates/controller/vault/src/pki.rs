@@ -97,6 +97,7 @@ impl Handle {
         let mut due = Deadline::at(current.map_or(0, Validity::middle), now());
         let mut expires = Deadline::at(current.map_or(0, |current| current.not_after), now());
         let log_limit = LogLimit::<String>::default();
+
         loop {
             tokio::select! {
                 () = due.wait(&now) => {}

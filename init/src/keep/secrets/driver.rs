@@ -72,6 +72,7 @@ impl SecretDriver {
         now: Clocks,
     ) -> Result<(Self, Vec<SourceRecord>), ExitError> {
         context.directory.check_replaceable(SECRET_STATE)?;
+
         let volumes = Volumes::open(Arc::clone(&plan), &context.directory)?;
         if let Some(source) = volumes.missing().first() {
             let remedy = if variables::is_from_label() {
@@ -87,6 +88,7 @@ impl SecretDriver {
             log::error(&format!("Cannot use {SECRET_STATE}: {e}. Reading all secrets again."));
             State::default()
         });
+
         let records = plan.sources.iter().map(ToString::to_string).map(|name| {
             let saved = state.sources.iter().find(|(other, _)| *other == name);
             let mut record = saved.map_or(SourceRecord::UNKNOWN, |(_, record)| record.clone());
@@ -115,6 +117,7 @@ impl SecretDriver {
         let round = Round::new(plan.sources.len());
         let shared =
             Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round, unreported_writes: 0.into() });
+
         Ok((
             Self {
                 shared,

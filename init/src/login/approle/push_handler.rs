@@ -138,6 +138,7 @@ impl PushHandler {
         let address = self.context.config.vault_addr.as_ref().map_or(push.vault_addr.as_str(), |a| a.text.as_str());
         let own_cas = self.context.vault_cas();
         let bundle = own_cas.as_deref().or(push.vault_cas.as_deref());
+
         if self.context.config.mode == Mode::WrappedSecretId {
             let content = gojson::object(&[
                 ("roleId", Value::String(&self.role.role_id)),
@@ -158,6 +159,7 @@ impl PushHandler {
         let mut vault = Vault::new(&self.context.config, endpoint, bundle, &options, push.vault_index.as_deref())
             .map_err(|why| unavailable(why.to_string()))?;
         let (mount, secret_id) = self.unwrap(&mut vault, push, started).await?;
+
         if self.context.config.mode == Mode::SecretId {
             let content = gojson::object(&[
                 ("roleId", Value::String(&self.role.role_id)),
@@ -178,6 +180,7 @@ impl PushHandler {
             discard(&mut vault, &login, started).await;
             return Err(PushError::Fatal(failure));
         }
+
         if self.context.sources_to_read().is_some() {
             let session = Session { vault, login, attempt: push.attempt.clone() };
             *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session);

@@ -248,6 +248,7 @@ impl Reader {
         let limits = find("secretID").map(|child| self.limits(file, child, &name)).unwrap_or_default();
         let namespace_labels = find("namespaceLabels").map(|child| self.labels(file, child)).unwrap_or_default();
         let authenticated = find("authenticated").is_some_and(|child| self.flag(file, "authenticated", child));
+
         if self.problems.len() == before {
             self.bindings.push(Binding {
                 name: name.into(),

@@ -114,6 +114,7 @@ pub(crate) async fn attempt(
     }
 
     let wrapped = wrap(ctx, job, &attempt, terms).await;
+
     // Report the result before the push, which may take long.
     let error = wrapped.as_ref().err();
     let random = ctx.jitter();

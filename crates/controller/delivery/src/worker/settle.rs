@@ -53,6 +53,7 @@ pub(super) async fn by_answer(
         not_delivered(cause);
         (Announcement::Retrying(cause.clone()), end)
     };
+
     let (announcement, end) = match answer {
         Answer::Accepted { unresolved, .. } => {
             if let Some(warning) = unresolved {

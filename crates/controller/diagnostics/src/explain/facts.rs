@@ -18,6 +18,7 @@ const MAX_STARTS: usize = 5;
 pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
     let mut all = Vec::new();
     let mut add = |name: &str, text: String| all.push(Fact { name: name.to_owned(), text });
+
     match &known.found {
         Found::Pod(pod) => {
             add("pod", of_pod(pod));

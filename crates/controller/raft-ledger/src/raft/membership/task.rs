@@ -66,6 +66,7 @@ impl MembershipTask {
         let mut leaderless_since: Option<Instant> = None;
         let mut leader_seen = None;
         let stopping = self.running.stops.clone();
+
         loop {
             let stops = stopping.is_cancelled();
             if self.myself.is_none() || changed.has_changed().unwrap_or(false) {
