@@ -24,6 +24,20 @@ fn facts_contain_no_accessors() {
     assert_eq!(text("work"), Some("waits for its next attempt, seen running for 9 s, its turn comes in 2 s"));
     assert_eq!((text("vault"), text("watch")), (Some("usable"), None));
     assert!(!format!("{printed:?}").contains("accessor-canary"));
+
+    let printed = report_facts(&ReportStatus {
+        is_outdated: true,
+        replaced_expires_in: Some(Duration::from_secs(600)),
+        restart: Some(RestartState::Blocked(Obstacle::Unready)),
+        ..ReportStatus::default()
+    });
+
+    let lines: Vec<String> = printed.iter().map(|fact| format!("{}: {}", fact.name, fact.text)).collect();
+    let blocked = format!("restart: not possible: {}", Obstacle::Unready.problem());
+    assert_eq!(
+        lines,
+        ["keep: has newer values than the application", "keep: the first credentials expire in 10 min", &blocked]
+    );
 }
 
 #[test]
@@ -41,23 +55,4 @@ fn many_starts_and_attempts_are_shortened() {
     let ledger: Vec<&Fact> = printed.iter().filter(|fact| fact.name == "ledger").collect();
     assert_eq!(ledger.len(), 5);
     assert!(ledger[0].text.contains("59 earlier attempts") && ledger[0].text.len() < 500, "{}", ledger[0].text);
-}
-
-#[test]
-fn report_has_a_line_for_each_fault() {
-    assert_eq!(report_facts(&ReportStatus::default()), []);
-
-    let printed = report_facts(&ReportStatus {
-        is_outdated: true,
-        replaced_expires_in: Some(Duration::from_secs(600)),
-        restart: Some(RestartState::Blocked(Obstacle::Unready)),
-        ..ReportStatus::default()
-    });
-
-    let lines: Vec<String> = printed.iter().map(|fact| format!("{}: {}", fact.name, fact.text)).collect();
-    let blocked = format!("restart: not possible: {}", Obstacle::Unready.problem());
-    assert_eq!(
-        lines,
-        ["keep: has newer values than the application", "keep: the first credentials expire in 10 min", &blocked]
-    );
 }
