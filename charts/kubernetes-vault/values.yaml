@@ -253,7 +253,7 @@ serviceMonitor:
   tlsSecret: ""
   # The Secret with the `ca.crt` that verifies the replicas. If empty, tlsSecret.
   caSecret: ""
-  # cert-manager writes and renews tlsSecret, by default `kubernetes-vault-scraper`: docs/certificates.md.
+  # cert-manager writes and renews tlsSecret, by default `kubernetes-vault-scraper`: docs/authentication.md.
   certManager:
     enabled: false
     # An issuer whose CA the metrics endpoint trusts, such as {kind: Issuer, name: kubernetes-vault-scraper}.

@@ -1,5 +1,5 @@
 # Add this to recommended.yaml: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
-# docs/certificates.md has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
+# docs/authentication.md has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
 serviceMonitor:
   enabled: true
   certManager:

@@ -11,7 +11,7 @@ fn main() {
     match var_os("ROCKSDB_LIB_DIR") {
         None if is_program => println!(
             "cargo::warning=RocksDB is compiled now, which takes 13 minutes on two cores. A prebuilt library avoids \
-             this: see \"Install the command\" in docs/install.md"
+             this: see docs/install-the-command.md"
         ),
         // Lets the program find a shared library at run time.
         Some(dir) if var_os("ROCKSDB_STATIC").is_none() => {

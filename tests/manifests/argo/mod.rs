@@ -22,7 +22,7 @@ testbed::cases! {
     Argo: argo_rollouts_unready_release_blocks_a_restart = evictions::unready_release,
     Argo: argo_rollouts_pod_with_a_wrong_value_is_named = evictions::corrected_value,
     Argo: argo_rollouts_small_version_gets_a_warning = evictions::small_version,
-    #[pages("docs/argo-workflows.md")]
+    #[pages("docs/references.md")]
     Argo: argo_workflows_gives_only_the_step_its_secrets = workflows::steps,
     #[pages("docs/gitops.md", "docs/helm-charts.md")]
     Argo: argo_cd_stays_synced_and_healthy = cd::stays_synced,

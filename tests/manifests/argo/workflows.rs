@@ -1,4 +1,4 @@
-//! The real controller and executor of Argo Workflows run the step of docs/argo-workflows.md.
+//! The real controller and executor of Argo Workflows run the step of docs/references.md.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ pub(super) async fn steps(bed: &Testbed) -> Result<()> {
 }
 
 fn workflow() -> Result<Value> {
-    let text = block("docs/argo-workflows.md", "template")?;
+    let text = block("docs/references.md", "template")?;
     let shown: Value =
         serde_yaml::from_str(&text.replace("shop.deploy", "rotation.default").replace("secret/shop/deploy", SECRET))?;
     let [plain, mut sidecar, mut other, mut copied] = ["plain", "sidecar", "other", "copied"].map(|name| {

@@ -15,7 +15,7 @@ testbed::cases! {
     ApiServer: the_service_monitor_takes_scrape_options = scrape_options,
     NoServer: alerts_can_be_disabled_labelled_and_linked = alerts,
     NoServer: the_service_monitor_uses_cert_managers_secret = scraper_secret,
-    #[pages("docs/certificates.md")]
+    #[pages("docs/authentication.md")]
     #[gate] Cluster: vault_signs_what_cert_manager_would_request = signed,
     NoServer: bad_monitoring_values_get_one_clear_line = bad_values,
 }
@@ -99,7 +99,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one("NAMESPACE=kubernetes-vault; kubectl create namespace $NAMESPACE").await?;
     shell.one("sh deploy/vault/install.sh --apply").await?;
-    shell.all(&steps("docs/certificates.md", "prometheus")?).await?;
+    shell.all(&steps("docs/authentication.md", "prometheus")?).await?;
 
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));
     let values = format!("--set-json=vault.addr={addr},vault.caCert={ca},injection.enabled=false");

@@ -30,7 +30,7 @@ testbed::cases! {
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
-const CERTIFICATES: &str = "docs/certificates.md";
+const CERTIFICATES: &str = "docs/authentication.md";
 const COMMANDS: &str = "docs/commands.md";
 const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
 const FIRST_SECRET: &str = "docs/first-secret.md";

@@ -1,4 +1,4 @@
-//! docs/lint.md has an example of each code, and shows what `lint` prints for it.
+//! Each code of `lint` has an example with its output, and is listed in docs/lint.md.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -10,7 +10,7 @@ use support::programs;
 use crate::helpers::pages::{is_excerpt, page};
 
 pub(super) fn examples() -> Result<()> {
-    let text = page("docs/lint.md")?;
+    let text = page("tests/fixtures/lint-findings.md")?;
     let directory = tempfile::tempdir()?;
     let mut documented = BTreeSet::new();
     for section in text.split("\n### ").skip(1) {
@@ -38,6 +38,10 @@ pub(super) fn examples() -> Result<()> {
     let known: BTreeSet<&str> =
         first_argument.captures_iter(&messages).map(|found| found.extract::<1>().1[0]).collect();
     let different: Vec<_> = known.symmetric_difference(&documented).collect();
-    ensure!(different.is_empty(), "only one of message.rs and lint.md has {different:?}");
+    ensure!(different.is_empty(), "only one of message.rs and lint-findings.md has {different:?}");
+
+    let manual = page("docs/lint.md")?;
+    let unlisted: Vec<_> = known.iter().filter(|code| !manual.contains(&format!("`{code}`"))).collect();
+    ensure!(unlisted.is_empty(), "docs/lint.md lacks {unlisted:?}");
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages("README.md", "docs/check-a-release.md", "docs/find-old-secrets.md", PAGE)]
+    #[pages("README.md", "docs/lint.md", "docs/find-old-secrets.md", PAGE)]
     #[slow] Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
     #[pages(PAGE)]
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,

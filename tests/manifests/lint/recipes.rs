@@ -9,7 +9,7 @@ use crate::helpers::clusters::file;
 use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
-const RECIPES: &str = "docs/check-a-release.md";
+const RECIPES: &str = "docs/lint.md";
 
 /// The pods that start afterwards show that the new policy is enough.
 pub(super) async fn least_privileges(shell: &Shell) -> Result<()> {

@@ -15,7 +15,7 @@ use crate::helpers::pages::{RECOVERY, page, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages(PAGE, "docs/several-vaults.md")]
+    #[pages(PAGE, "docs/several-clusters.md")]
     OpenBao: service_account_uses_vault_namespaces = several_vaults::namespaces,
     #[pages("docs/from-operators.md", MIGRATION, PAGE)]
     Cluster: service_account_serves_the_injectors_tutorial = tutorial,
@@ -25,7 +25,7 @@ testbed::cases! {
     #[slow] Cluster: service_account_reads_only_its_own_path = own_path,
     #[pages(PAGE)]
     #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
-    #[pages(PAGE, "docs/several-vaults.md")]
+    #[pages(PAGE, "docs/several-clusters.md")]
     #[slow] Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
     #[pages("README.md", "docs/from-bank-vaults.md", "docs/from-operators.md", MIGRATION, PAGE)]
     #[slow] Cluster: migration_pages_give_pods_their_secrets = migrations::follow,

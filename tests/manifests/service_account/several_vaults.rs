@@ -1,4 +1,4 @@
-//! The recipes of docs/several-vaults.md. Each Vault and Vault namespace has another password at the same path.
+//! The recipes of docs/several-clusters.md. Each Vault and Vault namespace has another password at the same path.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
 
-const PAGE: &str = "docs/several-vaults.md";
+const PAGE: &str = "docs/several-clusters.md";
 
 /// Adds the role `internal-app` at `mount`, in the Vault that `variables` select.
 async fn add_login(shell: &Shell, variables: &str, mount: &str) -> Result<()> {

@@ -26,7 +26,7 @@ directory. The chart writes it, and takes more keys in its value `config`. **Go*
 const RULES: &str = r#"```
 
 This is enough for one replica, or for three that share a `vault.token`:
-[they derive a key from it](certificates.md#between-replicas).
+[they derive a key from it](authentication.md#between-replicas).
 
 ## Syntax
 
