@@ -41,7 +41,7 @@ async fn shell_with_chart(bed: &Testbed) -> Result<Shell> {
     let values = file(bed, "blog.yaml", &block(PAGE, "values")?)?;
     let root = repository().display().to_string();
     shell.one(&format!("cp {values} values.yaml && ln -s {root}/helm-plugin .")).await?;
-    shell.one(&format!("CHART={root}/tests/fixtures/blog-chart")).await?;
+    shell.one(&format!("APP_CHART={root}/tests/fixtures/blog-chart")).await?;
     Ok(shell)
 }
 
@@ -66,7 +66,7 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
         follows_edits(&shell).await?;
         warns_of_pods_without_lint(bed, &shell).await?;
 
-        let printed = shell.one("helm upgrade blog \"$CHART\" -n shop --reuse-values").await?;
+        let printed = shell.one("helm upgrade blog \"$APP_CHART\" -n shop --reuse-values").await?;
         ensure!(printed.contains("removes the label of kubernetes-vault from Deployment blog"), "{printed}");
         Ok(())
     };
@@ -79,7 +79,7 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
 
 async fn follows_edits(shell: &Shell) -> Result<()> {
     let upgrade =
-        async |rule: &str| shell.one(&format!("helm upgrade blog \"$CHART\" {FLAGS} --set 'rule={rule}'")).await;
+        async |rule: &str| shell.one(&format!("helm upgrade blog \"$APP_CHART\" {FLAGS} --set 'rule={rule}'")).await;
     upgrade("second-rule").await?;
     wait_for(shell, "logs deployment/blog -c app", "password=th#ree second-rule").await?;
     upgrade("vault:secret/shop/blog#root").await?;
@@ -136,7 +136,7 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
     shell.one("helm plugin install ./helm-plugin").await?;
 
-    let template = format!("helm template blog \"$CHART\" {FLAGS}");
+    let template = format!("helm template blog \"$APP_CHART\" {FLAGS}");
     let refused = format!("{template} --set rule=vault:secret/a");
     let with_socket = format!("! perl -e '{WITH_SOCKET}' {refused}");
     for command in [format!("! {refused}"), format!("! {refused} > log 2>&1 && cat log"), with_socket] {
@@ -152,7 +152,7 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
         );
     }
 
-    shell.one("mkdir empty && cp \"$CHART/Chart.yaml\" empty").await?;
+    shell.one("mkdir empty && cp \"$APP_CHART/Chart.yaml\" empty").await?;
 
     shell
         .one(&format!("helm install empty empty {FLAGS} -n default && helm uninstall empty -n default"))

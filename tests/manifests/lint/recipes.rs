@@ -59,7 +59,7 @@ pub(super) async fn existing_secret(shell: &Shell) -> Result<()> {
         .await?;
 
     let values = "--set existingSecret=own";
-    let printed = shell.one(&format!("helm template blog \"$CHART\" {FLAGS} {values}")).await?;
+    let printed = shell.one(&format!("helm template blog \"$APP_CHART\" {FLAGS} {values}")).await?;
     ensure!(printed.contains("has not seen: secret/own."), "{printed}");
 
     shell.one(&format!("{} {values}", block(PAGE, "existing")?.trim_end())).await?;
