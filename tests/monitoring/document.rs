@@ -24,7 +24,7 @@ Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`.
 - Series with a fixed list of label values start at zero, so that an alert does not miss the first event. Others appear
   with their first event. A response stays under 72 KiB: peers and AppRoles beyond that are counted together.
 - **Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
-- A label's values follow the first metric that has it.
+- A label's values are listed only at the first metric that has the label.
 - [The watcher](watcher.md) serves only the metrics of its own section. Its response grows with the number of workloads.
 ";
 

@@ -29,7 +29,7 @@ testbed::cases! {
 
 const PAGE: &str = "docs/helm-charts.md";
 const FLAGS: &str =
-    "-n shop --values values.yaml --post-renderer kubernetes-vault --post-renderer-args=--approle=shop.blog";
+    "-n shop --values blog.yaml --post-renderer kubernetes-vault --post-renderer-args=--approle=shop.blog";
 
 /// Runs its arguments with a socket as their standard error, as Node.js does.
 const WITH_SOCKET: &str = r#"use Socket; socketpair(R, W, AF_UNIX, SOCK_STREAM, 0); open(STDERR, ">&W");
@@ -40,7 +40,7 @@ async fn shell_with_chart(bed: &Testbed) -> Result<Shell> {
     let shell = Shell::new(bed, true)?;
     let values = file(bed, "blog.yaml", &block(PAGE, "values")?)?;
     let root = repository().display().to_string();
-    shell.one(&format!("cp {values} values.yaml && ln -s {root}/helm-plugin .")).await?;
+    shell.one(&format!("cp {values} blog.yaml && ln -s {root}/helm-plugin .")).await?;
     shell.one(&format!("APP_CHART={root}/tests/fixtures/blog-chart")).await?;
     Ok(shell)
 }

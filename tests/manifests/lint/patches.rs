@@ -16,7 +16,7 @@ const LISTS: &str = include_str!("lists.yaml");
 
 pub(super) async fn equal_fix(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
-    shell.one("helm template blog \"$APP_CHART\" --values values.yaml > all.yaml").await?;
+    shell.one("helm template blog \"$APP_CHART\" --values blog.yaml > all.yaml").await?;
     compare(&shell, &steps(PAGE, "patches")?.join("\n")).await?;
     shows(PAGE, "patches-output", &shell.one("cat kustomization.yaml").await?)?;
     argo_plugin(bed, &shell).await?;
@@ -58,7 +58,7 @@ async fn argo_plugin(bed: &Testbed, shell: &Shell) -> Result<()> {
     let variables = "ARGOCD_APP_NAME=team_blog ARGOCD_APP_NAMESPACE=shop ARGOCD_ENV_APPROLE=shop.blog KUBE_VERSION=1.36.0 \
                      KUBE_API_VERSIONS=v1,apps/v1";
     let command = format!("(cd source && {variables} {program} \"$(cat {script})\" 2>/dev/null)");
-    shell.one("cp -R \"$APP_CHART\" source && cat values.yaml >> source/values.yaml").await?;
+    shell.one("cp -R \"$APP_CHART\" source && cat blog.yaml >> source/values.yaml").await?;
     same_as_fix(shell, &shell.one(&command).await?).await?;
 
     let hashed = "{kind: Secret, apiVersion: v1, metadata: {name: a}, stringData: {a: {{ sha256sum .Values.a }} }}";

@@ -191,7 +191,7 @@ pub const KEYS: &[Key] = &[
     key("log.format", Kind::Choice, Fallback::Value("text"), "json")
         .new_key("`text` or `json`; the flag `--log-format` overrides it"),
     key("limits.inFlight", Kind::Number, Fallback::Value("2048"), "500").new_key(
-        "the maximum number of concurrent deliveries, from the claim to the init container's answer: 1 to 10000",
+        "the maximum number of concurrent deliveries, from the ledger's entry to the init container's response: 1 to 10000",
     ),
     key("limits.vaultRequestsPerSecond", Kind::Number, Fallback::Value("1000"), "200")
         .new_key("the maximum `secret_id` requests to Vault per second, for all pods together: 0.01 to 1000000"),
@@ -218,7 +218,7 @@ pub const KEYS: &[Key] = &[
         .new_key("its private key, PEM, unencrypted")
         .reloaded(),
     key("raft.tls.caCert", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peers-ca.pem")
-        .new_key("the CA that signs the replicas' certificates, PEM. Only replicas may get their names from it")
+        .new_key("the CA that signs the replicas' certificates, PEM. It must sign those names only for replicas")
         .reloaded(),
     key("raft.tls.vaultCertBackend", Kind::Text, Fallback::Unset, "pki-peers")
         .new_key(

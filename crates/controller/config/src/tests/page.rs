@@ -31,8 +31,8 @@ This is enough for one replica, or for three that share a `vault.token`:
 ## Syntax
 
 - **Environment.** In any string, `$NAME` and `${NAME}` are replaced by the environment variable, or by nothing if it is
-  unset. So a token need not be in the file. There is no way to write a `$` before a letter; one at the end of a regular
-  expression stays. A key whose value is empty then counts as not set, and there is a warning.
+  unset. So a token need not be in the file. You cannot escape a `$` before a letter. A `$` at the end of a regular
+  expression is kept. A key whose value is empty then counts as not set, and there is a warning.
   For the certificate of `/metrics` this means that it is served without TLS, as the Go version did. Under `raft`, an
   empty certificate or secret is an error.
 - **As lenient as the Go version.** The letter case of keys does not matter. `vault.addr: ...` is the same as `addr`
