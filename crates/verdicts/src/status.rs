@@ -117,7 +117,7 @@ impl Pod {
         own.into_iter().chain(self.hand_written.certificate_expiry_seconds).min()
     }
 
-    /// A path that the pod has not read may be misspelt, which is no fault of the watcher's policy.
+    /// A path that the pod has not read may be misspelt, so its 403 does not show a gap in the watcher's policy.
     fn denied_mounts(&self, selection: &Selection, answers: &Answers) -> BTreeSet<String> {
         let own = self.sources(selection).into_iter().filter_map(|(source, secret)| Some((source, secret?)));
         let others = self.other_sources(selection).into_iter().map(|(source, secret, _)| (source, secret));

@@ -98,7 +98,7 @@ fn apply(state: &mut State, scope: Option<&str>, refreshed: &Selector, event: &P
 }
 
 pub(super) fn parse(object: &PodObject, refreshed: &Selector) -> Option<Pod> {
-    // Such a pod is no fault. `secrets` still lists it, because it may have a leaked value.
+    // Such a pod works. `secrets` still lists it, because it may have a leaked value.
     if object.is_only_for_bank_vaults() {
         return None;
     }
