@@ -104,7 +104,7 @@ lock_out_application() {
   run_plan
 
   if [ -z "$had_approle" ] && [ "$revoked" = 0 ]; then
-    warn "auth/$installation has no AppRole $approle, and no token of it. Check the name, or pass --account."
+    warn "auth/$installation has no AppRole $approle, and no token of it. Check the name, or pass --approle or --account."
     exit 0
   fi
   if "$vault" read "auth/$jwt/role/applications" > /dev/null 2>&1; then
