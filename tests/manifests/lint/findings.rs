@@ -10,7 +10,7 @@ use support::programs;
 use crate::helpers::pages::{is_excerpt, page};
 
 pub(super) fn examples() -> Result<()> {
-    let text = page("tests/fixtures/lint-findings.md")?;
+    let text = include_str!("../../fixtures/lint-findings.md");
     let directory = tempfile::tempdir()?;
     let mut documented = BTreeSet::new();
     for section in text.split("\n### ").skip(1) {
