@@ -202,7 +202,14 @@ async fn check_metrics(address: &str, prometheus: &Prometheus) -> Result<()> {
     // The first panel is the title of their row.
     for (index, rows) in [(1, 12), (2, 4), (3, 2)] {
         let query = dashboard["panels"][index]["targets"][0]["expr"].as_str().context("no query")?;
-        let found = prometheus.query(&query.replace("$watcher", NAME)).await?;
+        let query = query.replace("$watcher", NAME);
+
+        // `Gaps` lets some scrapes fail, and no series exists until the next one.
+        let found = poll_until("a scrape", LIMIT, async || {
+            let found = prometheus.query(&query).await?;
+            Ok((!found.is_empty()).then_some(found))
+        });
+        let found = found.await?;
         ensure!(found.len() == rows, "{query}: {found:?}");
     }
     Ok(())
