@@ -1,6 +1,6 @@
 //! Asks Vault for the mount of each path, the versions and keys of each KV secret, and the rotation of each static role.
 //!
-//! Must never happen: a request other than those of [`Lookup`] and `login.rs`. Another path could return a value, or create one.
+//! Must never happen: a request other than those of `Lookup` and `login.rs`. Another path could return a value, or create one.
 
 mod login;
 mod responses;
