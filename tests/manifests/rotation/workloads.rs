@@ -107,11 +107,10 @@ async fn wait_for_colour(bed: &Testbed, name: &str, colour: &str) -> Result<()> 
 
 async fn failure_is_visible(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one(&format!("vault kv delete {SECRET}")).await?;
-    for name in ["set", "bare"] {
-        wait_for_event(bed, name, "SecretRefreshFailed", "has none at its path").await?;
-    }
 
     for pod in ["set-0", "bare"] {
+        wait_for_event(bed, pod, "SecretRefreshFailed", "has none at its path").await?;
+
         let explained = shell.one(&format!("{COMMAND_IN_REPLICA} explain pod {NAMESPACE}/{pod} || true")).await?;
         ensure!(explained.contains("fails: Vault refuses a secret"), "{explained}");
     }
