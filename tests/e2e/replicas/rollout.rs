@@ -58,6 +58,9 @@ async fn a_surging_deployment_does_not_delay_pods(cluster: Arc<Cluster>) -> Resu
 async fn up(cluster: &Arc<Cluster>, name: &'static str, replicas: Value) -> Result<Replicas> {
     let replicas = Replicas::up(cluster, Plan { replicas: Some(vec![replicas]), ..Plan::new(name) }).await?;
     replicas.settled(3).await?;
+
+    // A rollout replaces all unready pods at once, and would then be no rolling update.
+    replicas.ready().await?;
     Ok(replicas)
 }
 

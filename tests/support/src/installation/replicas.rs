@@ -77,6 +77,21 @@ impl Replicas {
         Ok(pods.iter().filter_map(|pod| pod.metadata.uid.clone()).collect())
     }
 
+    /// Waits until the API server shows each pod as ready.
+    pub async fn ready(&self) -> Result<()> {
+        let ready = eventually("ready replicas", LIMIT, || async {
+            for pod in self.setup.controller.pods(self.cluster()).await? {
+                let conditions = pod.status.and_then(|status| status.conditions).unwrap_or_default();
+                if !conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True") {
+                    return Ok(None);
+                }
+            }
+
+            Ok(Some(()))
+        });
+        self.with_logs(ready.await).await
+    }
+
     /// Runs a command in a replica's pod.
     pub async fn run(&self, pod: &str, command: &[&str]) -> Result<Output> {
         let whole = [&["kubernetes-vault"], command, self.config.as_slice()].concat();
