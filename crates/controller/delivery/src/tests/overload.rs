@@ -318,7 +318,7 @@ async fn outdated_pod_is_not_forgotten_while_it_is_refused() {
         assert!(!tokio::join!(others, repeated).1);
     }
 
-    assert!(port.listener.reports.status(&pod("pod-0", "10.9.0.0").reference.uid).is_some());
+    assert!(port.listener.reports.status(&pod("pod-0", "10.9.0.0").reference.uid).unwrap().is_outdated);
 }
 
 #[tokio::test(start_paused = true)]
@@ -337,7 +337,7 @@ async fn pod_keeps_and_withdraws_its_report_while_reads_hang() {
         sleep(20 * SECOND).await;
         times_out(outdated()).await;
     }
-    assert!(port.listener.reports.status(&uid).is_some());
+    assert!(port.listener.reports.status(&uid).unwrap().is_outdated);
 
     times_out(Report::default()).await;
     assert!(port.listener.reports.status(&uid).is_none());
