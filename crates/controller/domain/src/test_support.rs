@@ -1,4 +1,4 @@
-//! The pod that the tests of this crate and of `diagnostics` start from.
+//! The pod that the tests of this crate, `delivery` and `diagnostics` start from.
 
 use crate::ids::PodRef;
 use crate::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target, Termination};

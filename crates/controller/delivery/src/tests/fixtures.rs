@@ -1,40 +1,18 @@
 //! Pods for tests.
 
-use domain::ids::{ContainerId, PodRef, PodUid};
-use domain::pod::{ContainerState, ContainerStatus, Phase, Pod, RoleRequest, Target};
+use domain::ids::ContainerId;
+use domain::pod::{ContainerState, Pod, RoleRequest, Target};
 use domain::proof::ProvenPod;
+use domain::test_support::{init, mk_pod};
 
 /// A pod whose init container waits for a secret_id at `address`. Its container id is derived from its name.
 pub(crate) fn pod(name: &str, address: &str) -> Pod {
-    Pod {
-        reference: PodRef {
-            namespace: "apps".into(),
-            name: name.into(),
-            uid: PodUid::from(format!("uid-{name}").as_str()),
-        },
-        node: "node-1".into(),
-        service_account: "default".into(),
-        host_network: false,
-        deleting: false,
-        grace_ends: None,
-        phase: Phase::Pending,
-        ips: vec![address.parse().unwrap()],
-        login: None,
-        has_keep: false,
-        runs_to_completion: false,
-        oversight: None,
-        role_request: Some(RoleRequest {
-            role: Some("sample-app".into()),
-            container: Some("install".into()),
-            misspelt: None,
-            target: Target::Init {
-                sidecar: false,
-                never_restarts: false,
-                restarts: 0,
-                status: ContainerStatus { state: running(&format!("containerd://{name}-0")), last: None },
-            },
-        }),
-    }
+    let target = init(running(&format!("containerd://{name}-0")), None);
+    let mut pod = mk_pod("apps", name, &format!("uid-{name}"), target);
+
+    pod.ips = vec![address.parse().unwrap()];
+    pod.role_request.as_mut().unwrap().role = Some("sample-app".into());
+    pod
 }
 
 pub(crate) fn running(id: &str) -> ContainerState {
