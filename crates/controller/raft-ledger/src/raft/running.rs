@@ -99,7 +99,13 @@ pub(super) enum Intent {
 }
 
 impl Running {
-    pub(super) async fn start(store: Store, links: Links, timings: Timings, marked: bool) -> io::Result<Arc<Self>> {
+    pub(super) async fn start(
+        store: Store,
+        links: Links,
+        timings: Timings,
+        marked: bool,
+        stops: CancellationToken,
+    ) -> io::Result<Arc<Self>> {
         let ever_voter = was_voter(&store).map_err(io::Error::other)?;
         let identity = Identity { node: links.node, cluster: links.cluster, epoch: links.epoch };
         let config = config(identity.cluster, timings).validate().map_err(io::Error::other)?;
@@ -120,7 +126,7 @@ impl Running {
             wake: Notify::new(),
             marked: AtomicBool::new(marked),
             ever_voter: AtomicBool::new(ever_voter),
-            stops: CancellationToken::new(),
+            stops,
             alive_within: alive_within(timings.heartbeat),
             snapshots,
             started_at: Instant::now(),

@@ -21,7 +21,7 @@ use super::ledger::RaftLedger;
 use super::membership::recover_request::{PendingRecovery, RecoverError, RecoverRequest};
 use super::membership::rounds::{PeriodicLog, Rounds};
 use super::membership::task::{ExitReason, MembershipTask};
-use super::membership::{reconcile, reform};
+use super::membership::{reconcile, reform, stopping};
 use super::ports::Directory;
 use super::responder::{MAX_CLOSED_CONNECTIONS, Responder, stored_standing};
 use super::rpc::client::{ElectionLinks, Links, MemberAddresses};
@@ -99,6 +99,8 @@ pub struct Service {
     recoveries: mpsc::Receiver<RecoverRequest>,
     closed_connections: mpsc::Receiver<NodeId>,
     forming: watch::Sender<FormingStatus>,
+    /// It belongs to the process, because a replica that is stopping may still form or join a cluster.
+    stops: CancellationToken,
 }
 
 #[derive(Clone)]
@@ -107,6 +109,7 @@ pub struct Handle {
     pub(super) responder: Arc<Responder>,
     recoveries: mpsc::Sender<RecoverRequest>,
     forming: watch::Receiver<FormingStatus>,
+    stops: CancellationToken,
 }
 
 /// The status of a node that is in no cluster yet.
@@ -132,9 +135,7 @@ impl Handle {
 
     /// Call this before the node stops: it then accepts no leadership, and hands over any that it still gets.
     pub fn prepare_stop(&self) {
-        if let Some(running) = self.ledger.running() {
-            running.stops.cancel();
-        }
+        self.stops.cancel();
     }
 
     /// Hands over the leadership, if this node leads and another voter can take it.
@@ -146,9 +147,8 @@ impl Handle {
 
     /// Removes this node from the cluster. Needed if its storage is deleted with the pod.
     pub async fn leave(&self) {
-        if let Some(running) = self.ledger.running() {
-            running.leave().await;
-        }
+        self.prepare_stop();
+        stopping::leave(&self.ledger).await;
     }
 
     /// Checks whether the cluster can be recovered after a lost quorum. With `act` it is recovered if nothing forbids
@@ -177,7 +177,15 @@ impl Service {
         let (asked, recoveries) = mpsc::channel(1);
 
         let (forming_sender, forming) = watch::channel(FormingStatus::default());
-        let handle = Handle { ledger: ledger.clone(), responder: responder.clone(), recoveries: asked, forming };
+        let stops = CancellationToken::new();
+        let handle = Handle {
+            ledger: ledger.clone(),
+            responder: responder.clone(),
+            recoveries: asked,
+            forming,
+            stops: stops.clone(),
+        };
+
         let network = options.network.clone().unwrap_or_else(|| Arc::new(NoNetwork));
         let service = Self {
             options,
@@ -188,6 +196,7 @@ impl Service {
             recoveries,
             closed_connections,
             forming: forming_sender,
+            stops,
         };
 
         (service, handle, led)
@@ -283,7 +292,7 @@ impl Service {
 
     async fn start(&self, cluster: ClusterId, epoch: Epoch, marked: bool) -> Result<Arc<Running>, Error> {
         let (store, links) = (self.options.store.clone(), self.links(cluster, epoch));
-        Running::start(store, links, self.options.timings, marked).await.map_err(Error::Storage)
+        Running::start(store, links, self.options.timings, marked, self.stops.clone()).await.map_err(Error::Storage)
     }
 
     fn links(&self, cluster: ClusterId, epoch: Epoch) -> Links {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{sleep, timeout};
 
+use crate::raft::ledger::RaftLedger;
 use crate::raft::rpc::message::{MemberRequest, MemberResponse};
 use crate::raft::running::{Intent, Running};
 use crate::raft::types::LogId;
@@ -21,6 +22,39 @@ const LEAVE_LIMIT: Duration = Duration::from_secs(8);
 
 /// The interval of requests to a leader that may be changing, or that is removing this node's vote.
 const ASK_AGAIN: Duration = Duration::from_millis(200);
+
+/// Asks the leader to remove this node, and waits until it has no vote. A node without a vote asks too, or it might get
+/// one after it has gone. After a time limit it stops waiting: the others will notice that it is gone.
+pub(crate) async fn leave(ledger: &RaftLedger) {
+    let Some(first) = ledger.running() else { return };
+
+    let left = async {
+        loop {
+            // Raft starts again if this node forms the cluster again meanwhile.
+            if let Some(running) = ledger.running() {
+                // The last member, also when all stop at once, has no other node to leave the ledger to. But a survivor
+                // is alone only until the new replicas have joined it.
+                let is_same_cluster = running.identity == first.identity;
+                if is_same_cluster && !running.has_other_member() {
+                    return;
+                }
+
+                if running.request_leave().await {
+                    tracing::info!("this replica has left its cluster");
+                    return;
+                }
+            }
+
+            sleep(ASK_AGAIN).await;
+        }
+    };
+
+    if timeout(LEAVE_LIMIT, left).await.is_err() {
+        tracing::warn!(
+            "stopped while still a member: the other replicas remove this one once they know that it is gone"
+        );
+    }
+}
 
 impl Running {
     /// Hands over to the most caught-up voter, or to the next one if that fails. Does nothing if no voter can take
@@ -79,26 +113,8 @@ impl Running {
         successors(others.collect(), self.alive_within)
     }
 
-    /// Asks the leader to remove this node, and waits until it has no vote. A node without a vote asks too, or it might
-    /// get one after it has gone. After a time limit it stops waiting: the others will notice that it is gone.
-    pub(crate) async fn leave(&self) {
-        self.stops.cancel();
-        let left = async {
-            // The last member, also when all stop at once, has no other node to leave the ledger to.
-            while self.configuration().members.keys().any(|node| *node != self.identity.node) {
-                if self.request_leave().await {
-                    tracing::info!("this replica has left its cluster");
-                    return;
-                }
-                sleep(ASK_AGAIN).await;
-            }
-        };
-
-        if timeout(LEAVE_LIMIT, left).await.is_err() {
-            tracing::warn!(
-                "stopped while still a member: the other replicas remove this one once they know that it is gone"
-            );
-        }
+    fn has_other_member(&self) -> bool {
+        self.configuration().members.keys().any(|node| *node != self.identity.node)
     }
 
     async fn request_leave(&self) -> bool {

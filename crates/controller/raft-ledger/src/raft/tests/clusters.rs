@@ -56,7 +56,7 @@ pub(super) fn claim(n: u32, term: Term) -> Command {
     })
 }
 
-fn key(container_id: &ContainerId) -> InstanceKey {
+pub(super) fn key(container_id: &ContainerId) -> InstanceKey {
     InstanceKey { pod: uid(1), container: "init".into(), container_id: container_id.clone(), generation: 0 }
 }
 

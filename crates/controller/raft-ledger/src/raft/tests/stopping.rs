@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::clusters::{claim_at_leader, others, three};
+use super::clusters::{claim_at_leader, key, others, three};
 use super::simulation::Simulation;
+use domain::ids::{ContainerId, Epoch};
 use domain::ledger::Reply;
 use domain::peers::PodState;
 
@@ -58,6 +59,46 @@ async fn stopping_leader_hands_over_when_a_voter_returns() {
     }
 
     sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != leader)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopping_survivor_passes_on_its_ledger_and_leaves() {
+    let mut sim = three().await;
+    assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);
+    let survivor = sim.leader().unwrap();
+    for n in others(survivor) {
+        sim.replace(n).await;
+    }
+
+    let handle = sim.replicas[&survivor].handle.clone();
+    handle.prepare_stop();
+    handle.hand_over().await;
+    handle.leave().await;
+
+    let running = sim.replicas[&survivor].running().unwrap();
+    assert_eq!(running.identity.epoch, Epoch(1));
+    assert!(!running.is_voter());
+
+    sim.replicas[&survivor].stop.cancel();
+    sim.end(survivor).await.unwrap();
+    sim.kill_and_wipe(survivor);
+
+    sim.until("another leader", |sim| sim.leader().is_some()).await;
+    let leader = sim.leader().unwrap();
+    assert!(sim.ledger(leader).read(&key(&ContainerId::from("c1"))).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopping_survivor_hands_over_its_new_cluster() {
+    let mut sim = three().await;
+    let survivor = sim.leader().unwrap();
+    for n in others(survivor) {
+        sim.replace(n).await;
+    }
+
+    sim.replicas[&survivor].handle.prepare_stop();
+
+    sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != survivor)).await;
 }
 
 #[tokio::test(start_paused = true)]
