@@ -18,7 +18,7 @@ use wire::report::Restartable;
 use crate::exit::Cause;
 use crate::files::state_files::TERMINATING;
 use crate::files::token_file;
-use crate::{config, keep, variables};
+use crate::{config, keep, log, variables};
 
 const ADD_ON_CHANGE: &str = "Restart the pod, and add the annotation pod.boostport.com/vault-on-change.";
 
@@ -38,7 +38,7 @@ pub(crate) fn ready(options: &[String]) -> ExitCode {
         }
     };
     let Some(problem) = problem else { return ExitCode::SUCCESS };
-    println!("{problem}");
+    log::print(&problem);
     ExitCode::from(Cause::NoToken.code())
 }
 
@@ -64,7 +64,7 @@ fn variable_remedy(options: &[String], directory: &Path) -> Option<&'static str>
 fn announce_termination(path: &Path) -> ExitCode {
     match File::create_new(path) {
         Err(e) if e.kind() != io::ErrorKind::AlreadyExists => {
-            println!("Cannot create {}: {e}. {}", path.display(), Cause::Directory.advice());
+            log::print(&format!("Cannot create {}: {e}. {}", path.display(), Cause::Directory.advice()));
             ExitCode::from(Cause::Directory.code())
         }
         _ => ExitCode::SUCCESS,

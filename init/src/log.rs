@@ -51,6 +51,11 @@ pub(crate) fn fatal(message: &str) {
     write("fatal", message);
 }
 
+/// Prints the result of a command to standard output. Unlike `println!`, it does not panic if the reader has exited.
+pub(crate) fn print(text: &str) {
+    let _ = writeln!(std::io::stdout(), "{text}");
+}
+
 /// A debug line that any client on the pod network can cause. The number of such lines is limited.
 pub(crate) fn debug_limited(message: &str) {
     let now = clock::now().as_second();

@@ -68,14 +68,14 @@ docs/init-container.md lists the variables and the exit codes.";
 
 fn main() -> ExitCode {
     if std::env::args_os().skip(1).any(|argument| argument == "--help" || argument == "-h") {
-        println!("{HELP}");
+        log::print(HELP);
         return ExitCode::SUCCESS;
     }
 
     let command = std::env::args().nth(1);
     match command.as_deref() {
         Some("version") => {
-            println!("{}", version());
+            log::print(&version());
             return ExitCode::SUCCESS;
         }
         Some("ready") => return hooks::ready(&std::env::args().skip(2).collect::<Vec<_>>()),

@@ -1,5 +1,7 @@
 //! Environment variables, and all ways to exit before a push.
 
+use std::process::{Command, Stdio};
+
 use crate::support::harness::{Init, sandboxed_test};
 
 /// Expects this exit code and a single log line with `text`.
@@ -25,6 +27,24 @@ sandboxed_test!(help_needs_no_configuration, async {
         assert!(end.code == Some(0) && end.out.contains("Usage:"), "{}", end.log);
     }
 });
+
+// As in `kubernetes-vault-init --help | head -1`.
+#[test]
+fn closed_output_does_not_change_the_exit_code() {
+    let empty = tempfile::tempdir().unwrap();
+
+    for command in ["--help", "version", "ready"] {
+        let exit_code = |output: Stdio| {
+            let mut program = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault-init"));
+            program.arg(command).env_clear().env("CREDENTIALS_PATH", empty.path());
+            program.stdout(output).status().unwrap().code()
+        };
+
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        assert_eq!(exit_code(writer.into()), exit_code(Stdio::null()), "{command}");
+    }
+}
 
 sandboxed_test!(pod_with_the_label_reads_its_own_words, async {
     for (setting, words) in [
