@@ -132,6 +132,8 @@ store="an unknown KV store"
 [ -z "$is_kv_known" ] || store="the KV store $kv/"
 show_installation "with $store and the controller $namespace/$account"
 
+[ -z "$approle_mount" ] || warn_of_wrong_first_record
+
 # A policy that differs may show that KV_MOUNT is wrong. Only the keys must be updated in any case.
 unless_permissions_differ() {
   [ -n "$permissions_differ" ] || "$@"

@@ -394,6 +394,16 @@ check_default_store() {
   cannot_tell "$unknown, and $kv/ is only the default. $remedy"
 }
 
+# The other scripts trust the record, and no longer look at the applications.
+warn_of_wrong_first_record() {
+  [ -n "${KV_MOUNT:-}" ] && [ -z "$recorded_kv" ] || return 0
+
+  used=$(store_of_applications)
+  [ -n "$used" ] && [ "$used" != "$kv" ] || return 0
+  warn "KV_MOUNT is $kv, but the applications of $installation use $used/. New applications would read $kv/. \
+Unless they should, run this again with KV_MOUNT=$used."
+}
+
 # show_installation [TEXT]: prints what the script is about to change.
 show_installation() {
   show_servers

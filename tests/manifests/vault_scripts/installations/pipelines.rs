@@ -154,6 +154,9 @@ pub(super) async fn stay_apart(_: &Testbed) -> Result<()> {
     let as_the_notes_print = "INSTALLATION=staging run add-application shop api";
     is_refused(&shell, &beds, as_the_notes_print, "its applications use staging-secret/").await?;
 
+    let printed = run(&shell, "KV_MOUNT=secret sh deploy/vault/install.sh").await?;
+    ensure!(printed.contains("the applications of staging use staging-secret/"), "{printed}");
+
     run(&shell, "run install").await?;
     let record = production.vault()?.read("sys/auth/staging").await?["data"]["options"].take();
     ensure!(record["kv_mount"].is_null() && record["cluster_keys"].is_string(), "{record}");
