@@ -1,7 +1,7 @@
 # Three controllers with TLS everywhere, and certificates from your own CA. Needs a Secret `kubernetes-vault-tls` with
 # `vault-ca.crt` and the files that docs/authentication.md creates.
 #
-# This file has no bindings. Add your own, or teams.yaml: without them, every pod that is served may have every AppRole.
+# This file has no bindings. Add your own, or team-bindings.yaml. Without them, every served pod may have every AppRole.
 replicaCount: 3
 calls:
   enabled: true
