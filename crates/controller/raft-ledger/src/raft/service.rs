@@ -11,8 +11,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -101,6 +103,7 @@ pub struct Service {
     forming: watch::Sender<FormingStatus>,
     /// It belongs to the process, because a replica that is stopping may still form or join a cluster.
     stops: CancellationToken,
+    formed_again_at: Arc<Mutex<Option<Instant>>>,
 }
 
 #[derive(Clone)]
@@ -110,6 +113,7 @@ pub struct Handle {
     recoveries: mpsc::Sender<RecoverRequest>,
     forming: watch::Receiver<FormingStatus>,
     stops: CancellationToken,
+    formed_again_at: Arc<Mutex<Option<Instant>>>,
 }
 
 /// The status of a node that is in no cluster yet.
@@ -148,7 +152,7 @@ impl Handle {
     /// Removes this node from the cluster. Needed if its storage is deleted with the pod.
     pub async fn leave(&self) {
         self.prepare_stop();
-        stopping::leave(&self.ledger).await;
+        stopping::leave(&self.ledger, &self.formed_again_at).await;
     }
 
     /// Checks whether the cluster can be recovered after a lost quorum. With `act` it is recovered if nothing forbids
@@ -178,12 +182,14 @@ impl Service {
 
         let (forming_sender, forming) = watch::channel(FormingStatus::default());
         let stops = CancellationToken::new();
+        let formed_again_at = Arc::<Mutex<_>>::default();
         let handle = Handle {
             ledger: ledger.clone(),
             responder: responder.clone(),
             recoveries: asked,
             forming,
             stops: stops.clone(),
+            formed_again_at: formed_again_at.clone(),
         };
 
         let network = options.network.clone().unwrap_or_else(|| Arc::new(NoNetwork));
@@ -197,6 +203,7 @@ impl Service {
             closed_connections,
             forming: forming_sender,
             stops,
+            formed_again_at,
         };
 
         (service, handle, led)
@@ -235,6 +242,11 @@ impl Service {
                 () = stop.cancelled() => None,
                 end = self.take_part(running.clone(), member) => Some(end),
             };
+
+            // Before the ledger is unset, because a replica without a cluster leaves at once.
+            if matches!(end, Some(Ok(ExitReason::Reform(_)))) {
+                *self.formed_again_at.lock() = Some(Instant::now());
+            }
 
             self.ledger.set(None);
             running.stop().await;

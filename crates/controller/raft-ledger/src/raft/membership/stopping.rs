@@ -7,7 +7,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use tokio::time::{sleep, timeout};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::raft::ledger::RaftLedger;
 use crate::raft::rpc::message::{MemberRequest, MemberResponse};
@@ -25,24 +26,25 @@ const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Asks the leader to remove this node, and waits until it has no vote. A node without a vote asks too, or it might get
 /// one after it has gone. After a time limit it stops waiting: the others will notice that it is gone.
-pub(crate) async fn leave(ledger: &RaftLedger) {
-    let Some(first) = ledger.running() else { return };
-
+pub(crate) async fn leave(ledger: &RaftLedger, formed_again_at: &Mutex<Option<Instant>>) {
     let left = async {
         loop {
             // Raft starts again if this node forms the cluster again meanwhile.
-            if let Some(running) = ledger.running() {
-                // The last member, also when all stop at once, has no other node to leave the ledger to. But a survivor
-                // is alone only until the new replicas have joined it.
-                let is_same_cluster = running.identity == first.identity;
-                if is_same_cluster && !running.has_other_member() {
-                    return;
-                }
+            let running = ledger.running();
 
-                if running.request_leave().await {
-                    tracing::info!("this replica has left its cluster");
-                    return;
-                }
+            // The last member, also when all stop at once, has no other node to leave the ledger to. But a survivor is
+            // alone only until the new replicas have joined it.
+            let is_alone = running.as_ref().is_none_or(|running| !running.has_other_member());
+            let expects_others = formed_again_at.lock().is_some_and(|at| at.elapsed() < LEAVE_LIMIT);
+            if is_alone && !expects_others {
+                return;
+            }
+
+            if let Some(running) = running
+                && running.request_leave().await
+            {
+                tracing::info!("this replica has left its cluster");
+                return;
             }
 
             sleep(ASK_AGAIN).await;

@@ -61,14 +61,17 @@ async fn stopping_leader_hands_over_when_a_voter_returns() {
     sim.until("another leader", |sim| sim.leader().is_some_and(|n| n != leader)).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn stopping_survivor_passes_on_its_ledger_and_leaves() {
+/// The survivor starts to leave once it is in this epoch.
+async fn survivor_passes_on_its_ledger(epoch: Epoch) {
     let mut sim = three().await;
     assert_eq!(claim_at_leader(&sim, 1).await, Reply::Done);
     let survivor = sim.leader().unwrap();
     for n in others(survivor) {
         sim.replace(n).await;
     }
+
+    let is_in_epoch = |sim: &Simulation| sim.replicas[&survivor].running().is_some_and(|it| it.identity.epoch == epoch);
+    sim.until("the epoch", is_in_epoch).await;
 
     let handle = sim.replicas[&survivor].handle.clone();
     handle.prepare_stop();
@@ -86,6 +89,16 @@ async fn stopping_survivor_passes_on_its_ledger_and_leaves() {
     sim.until("another leader", |sim| sim.leader().is_some()).await;
     let leader = sim.leader().unwrap();
     assert!(sim.ledger(leader).read(&key(&ContainerId::from("c1"))).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn survivor_leaves_before_it_forms_the_cluster() {
+    survivor_passes_on_its_ledger(Epoch(0)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn survivor_leaves_after_it_forms_the_cluster() {
+    survivor_passes_on_its_ledger(Epoch(1)).await;
 }
 
 #[tokio::test(start_paused = true)]
