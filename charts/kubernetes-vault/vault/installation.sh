@@ -323,7 +323,7 @@ policy_name_of() {
   fi
 }
 
-# Prints the KV store of an existing application, unless one of them uses the default store.
+# Prints the KV store of an existing application: the default store if one of them uses that.
 store_of_applications() {
   names=$("$vault" list "auth/$installation/role" 2> /dev/null | grep -xE '[a-z0-9-]+\.[a-z0-9-]+') || names=
   [ "$(echo "$names" | grep -c .)" -le "$MAX_SEARCHED_POLICIES" ] || return 0
@@ -332,13 +332,17 @@ store_of_applications() {
   for name in $names; do
     rule=$("$vault" read -field=policy "sys/policies/acl/$(policy_name_of "$name")" 2> /dev/null | head -n 1)
     own=$(echo "$rule" | sed -n "s|^path \"\(.*\)/${name%.*}/${name#*.}\" {\$|\1|p")
-    [ "${own%/data}" != secret ] || return 0
+    if [ "${own%/data}" = secret ]; then
+      echo secret
+      return
+    fi
     store=${store:-${own%/data}}
   done
 
   rule=$("$vault" read -field=policy "sys/policies/acl/$installation-applications" 2> /dev/null | head -n 1)
   own=$(echo "$rule" | sed -n 's|^path "\(.*\)/data/{{.*|\1|p')
-  [ "$own" = secret ] || echo "${store:-$own}"
+  [ "$own" != secret ] || store=secret
+  echo "${store:-$own}"
 }
 
 # users_of_store PATH: prints the other installations whose record has this KV store.
@@ -381,7 +385,7 @@ check_default_store() {
 
   if [ -n "$others" ]; then
     store=$(store_of_applications)
-    if [ -n "$store" ]; then
+    if [ -n "$store" ] && [ "$store" != secret ]; then
       mismatch "$unknown, and its applications use $store/, not $kv/. $remedy"
       return
     fi
@@ -400,8 +404,8 @@ warn_of_wrong_first_record() {
 
   used=$(store_of_applications)
   [ -n "$used" ] && [ "$used" != "$kv" ] || return 0
-  warn "KV_MOUNT is $kv, but the applications of $installation use $used/. New applications would read $kv/. \
-Unless they should, run this again with KV_MOUNT=$used."
+  warn "KV_MOUNT is $kv, but an application of $installation uses $used/. With --apply, this run records $kv/ as the store \
+of new applications. If that is wrong, run this again with the correct KV_MOUNT."
 }
 
 # show_installation [TEXT]: prints what the script is about to change.

@@ -155,7 +155,9 @@ pub(super) async fn stay_apart(_: &Testbed) -> Result<()> {
     is_refused(&shell, &beds, as_the_notes_print, "its applications use staging-secret/").await?;
 
     let printed = run(&shell, "KV_MOUNT=secret sh deploy/vault/install.sh").await?;
-    ensure!(printed.contains("the applications of staging use staging-secret/"), "{printed}");
+    ensure!(printed.contains("an application of staging uses staging-secret/"), "{printed}");
+    let printed = run(&shell, "KUBECONFIG=$PRODUCTION KV_MOUNT=staging-secret sh deploy/vault/install.sh").await?;
+    ensure!(printed.contains("an application of kubernetes-vault uses secret/"), "{printed}");
 
     run(&shell, "run install").await?;
     let record = production.vault()?.read("sys/auth/staging").await?["data"]["options"].take();
