@@ -1,6 +1,6 @@
 # Builds the images without Nix: the same programs in the same layout, but with other digests.
 #
-#   docker build --target controller --tag localhost/kubernetes-vault/controller:0.9.0 .
+#   docker build --target controller --tag localhost/kubernetes-vault/controller:0.10.0 .
 #
 # The other targets are `init` and `sample-app`. `make images` builds all three, and `make init-image` only `init`.
 
@@ -19,7 +19,6 @@ FROM c-compiler AS build-init
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --target host-tuple --profile init --package kubernetes-vault-init \
-        --no-default-features --features aws-lc-rs \
     && bash release/layer init target/*/init /layer
 
 FROM scratch AS init

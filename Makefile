@@ -101,7 +101,6 @@ help-all: ## lists the other targets too
 
 .PHONY: deny
 deny: ## licences, bans and sources of all dependencies, and advisories if their database can be fetched
-	@scripts/tls-providers
 	@scripts/tool cargo-deny --workspace --log-level error check bans licenses sources
 	@if timeout 120 scripts/tool cargo-deny fetch db &>/dev/null; then scripts/tool cargo-deny --workspace --log-level error check advisories; \
 		else echo "The advisories are not checked, because their database cannot be fetched."; fi
@@ -280,8 +279,3 @@ ready:
 .PHONY: optional-plugin
 optional-plugin:
 	@release/plugin --optional "$(TARGET)/plugin"
-
-# The suites need no static programs any more. The name stays for scripts that call it.
-.PHONY: static
-static: prerequisites
-	@scripts/programs

@@ -38,10 +38,6 @@ in
   };
   init = static {
     package = "kubernetes-vault-init";
-    featureFlags = [
-      "--no-default-features"
-      "--features=aws-lc-rs"
-    ];
     profile = "init";
   };
   plugin = static {

@@ -6,7 +6,6 @@
   package,
   # Their programs are built too, with the same dependencies.
   otherPackages ? [ ],
-  featureFlags ? [ ],
   # Builds this test of the package, instead of its programs.
   test ? null,
   mainProgram ? if test == null then package else test,
@@ -36,7 +35,6 @@ let
       "--locked"
       "--package=${package}"
     ]
-    ++ featureFlags
     ++ map (name: "--package=${name}") otherPackages
     ++ ifTest [ "--test=${test}" ] [ ];
     postPatch = workspace.standIns;

@@ -48,9 +48,6 @@ use crate::variables::Command;
 #[global_allocator]
 static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
-/// The product's version, which `make set-version` writes. The package has that of the library `wire`.
-const VERSION: &str = "0.9.0";
-
 const HELP: &str = "\
 The init container and the sidecar of kubernetes-vault. They run in a pod, and take their settings from environment variables.
 
@@ -99,7 +96,7 @@ fn main() -> ExitCode {
 
 /// Images omit the commit and the date, so that they are reproducible.
 fn version() -> String {
-    let mut line = format!("Kubernetes-Vault init container {VERSION}");
+    let mut line = format!("Kubernetes-Vault init container {}", env!("CARGO_PKG_VERSION"));
     if let Some(commit) = option_env!("KUBERNETES_VAULT_COMMIT").filter(|commit| !commit.is_empty()) {
         line += &format!(" ({commit})");
     }

@@ -1,27 +1,19 @@
 //! The TLS provider of all our programs, and their fallback for a firewall that drops a post-quantum hello.
 
 mod any_certificate;
-#[cfg(feature = "aws-lc-rs")]
 mod aws_lc;
 mod fallback;
 mod handshake;
 mod hello;
 #[cfg(feature = "http")]
 mod http;
-#[cfg(any(test, not(feature = "aws-lc-rs")))]
-mod hybrid;
-#[cfg(not(feature = "aws-lc-rs"))]
-mod ring;
 #[cfg(test)]
 mod tests;
 
 pub use self::any_certificate::AnyCertificate;
-#[cfg(feature = "aws-lc-rs")]
 pub use self::aws_lc::provider;
 pub use self::fallback::{Hellos, Warning, is_from_another_server};
 pub use self::handshake::{Handshake, KeyExchange};
 pub use self::hello::{ClientConfigs, Hello, OneKeyShare};
 #[cfg(feature = "http")]
 pub use self::http::HttpClient;
-#[cfg(not(feature = "aws-lc-rs"))]
-pub use self::ring::provider;

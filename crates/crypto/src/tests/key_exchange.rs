@@ -5,7 +5,6 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::version::{TLS12, TLS13};
 
 use super::*;
-use crate::hybrid::X25519MlKem768;
 use crate::{AnyCertificate, ClientConfigs, Handshake, Hello, KeyExchange, provider};
 
 /// The payload of a packet in a usual overlay network.
@@ -65,34 +64,5 @@ fn hello_with_one_key_share_is_shorter_and_reaches_each_server() {
             connect(configs.get(Hello::Hybrid), server(with_only(group), &TLS13, key())).unwrap()
         };
         assert!(hello_bytes(new_configs().with_one_key_share()) < hello_bytes(new_configs()));
-    }
-}
-
-#[tokio::test]
-async fn our_hybrid_agrees_with_that_of_rustls() {
-    let ours: &dyn SupportedKxGroup = &X25519MlKem768;
-
-    for (client_group, server_group) in [(ours, X25519MLKEM768), (X25519MLKEM768, ours)] {
-        let client = CryptoProvider { kx_groups: vec![client_group, X25519], ..provider() };
-        let (agreed, _) = agree(&client, Hello::Hybrid, server(with_only(server_group), &TLS13, key())).await;
-        assert_eq!(agreed, KeyExchange::Tls13(NamedGroup::X25519MLKEM768));
-    }
-}
-
-#[test]
-fn our_hybrid_refuses_invalid_shares() {
-    fn damaged(share: &[u8]) -> [Vec<u8>; 4] {
-        let point_of_low_order = [&share[..share.len() - 32], &[0; 32]].concat();
-        [Vec::new(), share[1..].to_vec(), [&[0], share].concat(), point_of_low_order]
-    }
-
-    let client = X25519MLKEM768.start().unwrap();
-    for share in damaged(client.pub_key()) {
-        assert!(X25519MlKem768.start_and_complete(&share).is_err());
-    }
-
-    let server = X25519MLKEM768.start_and_complete(client.pub_key()).unwrap();
-    for share in damaged(&server.pub_key) {
-        assert!(X25519MlKem768.start().unwrap().complete(&share).is_err());
     }
 }
