@@ -334,7 +334,7 @@ pub(crate) async fn handshake(stream: Box<dyn Stream>, upgrades: bool) -> Result
 
 /// Some firewalls refuse a request without one.
 fn user_agent() -> HeaderValue {
-    HeaderValue::from_str(&format!("kubernetes-vault-init/{}", crate::VERSION)).expect("a version is visible ASCII")
+    HeaderValue::from_static(concat!("kubernetes-vault-init/", env!("CARGO_PKG_VERSION")))
 }
 
 fn proxy_header(proxy: &Proxy) -> Option<HeaderValue> {
