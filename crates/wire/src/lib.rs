@@ -29,5 +29,5 @@ pub mod words;
 
 pub use self::answer::{attempt_body, parse_attempt};
 pub use self::base64::encode as base64_encode;
-pub use self::message::{DecodeError, Push, PushOptions, VERIFY_TOKEN_FIELD, encode_cas};
+pub use self::message::{DecodeError, Push, encode_cas};
 pub use self::no_proxy::NoProxy;

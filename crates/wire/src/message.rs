@@ -43,19 +43,10 @@ pub struct Push {
     /// `vaultIndex`: the `X-Vault-Index` of the answer that created the wrapping token, if Vault sent one. A node
     /// that has not replicated that write then reports this, and does not call the token unknown.
     pub vault_index: Option<String>,
-}
-
-/// The fields of a push that are newer than [`Push`]. Older init containers skip them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PushOptions {
     /// `verifyToken`: the Vault token works only from certain addresses, which a login does not check. The init
-    /// container tries the token before it accepts the push. The sender adds it with [`VERIFY_TOKEN_FIELD`].
+    /// container tries the token before it accepts the push.
     pub verify_token: bool,
 }
-
-/// Sets [`PushOptions::verify_token`]. The sender puts it between the parts of [`Push::encode`], after [`encode_cas`].
-pub const VERIFY_TOKEN_FIELD: &str = r#","verifyToken":true"#;
 
 /// Why bytes are not a push. Contains positions and field names, never a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,7 +79,7 @@ impl fmt::Display for DecodeError {
 impl std::error::Error for DecodeError {}
 
 impl Push {
-    /// Encodes the message in two parts: the fields of the Go version in its order, then the newer fields that are
+    /// Encodes the message in two parts: the fields of the Go version in its order, then our own fields that are
     /// set. The sender puts the result of [`encode_cas`] between them, because it is large and the same for many
     /// pushes.
     #[must_use]
@@ -112,7 +103,8 @@ impl Push {
         ];
 
         let added = added.into_iter().filter_map(|(key, value)| Some((key, Value::String(value.as_deref()?))));
-        let added: Vec<_> = added.collect();
+        let verify_token = self.verify_token.then_some(("verifyToken", Value::Bool(true)));
+        let added: Vec<_> = verify_token.into_iter().chain(added).collect();
         let mut tail = gojson::object(&added);
 
         // Joins both parts to one object.
@@ -134,15 +126,6 @@ impl Push {
     ///
     /// The bytes are not a push. An expired push is no error.
     pub fn decode(body: &[u8]) -> Result<Self, DecodeError> {
-        Self::decode_with_options(body).map(|(push, _)| push)
-    }
-
-    /// Like [`Push::decode`], with the newer fields.
-    ///
-    /// # Errors
-    ///
-    /// The bytes are not a push.
-    pub fn decode_with_options(body: &[u8]) -> Result<(Self, PushOptions), DecodeError> {
         let raw: Raw =
             serde_json::from_slice(body).map_err(|e| DecodeError::Json { line: e.line(), column: e.column() })?;
         let required = |field, value: Option<String>| value.ok_or(DecodeError::Missing(field));
@@ -160,7 +143,7 @@ impl Push {
             return Err(DecodeError::Invalid("attempt"));
         }
 
-        let push = Self {
+        Ok(Self {
             token,
             creation_time,
             ttl_secs: raw.ttl.unwrap_or(0),
@@ -173,8 +156,8 @@ impl Push {
             namespace: raw.namespace,
             vault_server_name: raw.vault_server_name,
             vault_index: raw.vault_index,
-        };
-        Ok((push, raw.options))
+            verify_token: raw.verify_token,
+        })
     }
 
     /// When the wrapping token expires. Saturates at the range of `Timestamp`.
@@ -209,7 +192,7 @@ struct Raw {
     namespace: Option<String>,
     vault_server_name: Option<String>,
     vault_index: Option<String>,
-    options: PushOptions,
+    verify_token: bool,
 }
 
 impl<'de> Deserialize<'de> for Raw {
@@ -254,7 +237,7 @@ impl<'de> Visitor<'de> for RawVisitor {
                     continue;
                 }
                 "verifytoken" => {
-                    raw.options.verify_token = map.next_value::<Option<bool>>()?.unwrap_or(raw.options.verify_token);
+                    raw.verify_token = map.next_value::<Option<bool>>()?.unwrap_or(raw.verify_token);
                     continue;
                 }
                 _ => {

@@ -5,7 +5,6 @@ const KEY_BYTES_MAX: usize = 64;
 
 /// Why the kubelet cannot read the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Reason {
     /// It contains `'`.
     Quote,

@@ -30,7 +30,6 @@ const EXPIRES_KEY: &str = "expires=";
 
 /// Whether the controller can restart a pod. The pod's readiness does not count, because it follows this answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Restartable {
     /// A restart can come, perhaps only once the pod is ready.
     Yes,
@@ -64,7 +63,6 @@ impl Restartable {
 
 /// Why `keep` cannot do its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Failure {
     /// Vault cannot be reached, is sealed, or is not trusted.
     VaultUnavailable,
@@ -99,7 +97,6 @@ impl Failure {
 
 /// The state of one pod. The default is a healthy pod.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Report {
     /// The volumes have newer values than the application, which has asked for a restart then.
     pub outdated: bool,
@@ -115,36 +112,19 @@ pub struct Report {
     pub edit_refused: bool,
     /// A new value has a special character, and its reference in a file has no `encode`.
     pub not_encoded: bool,
-    rolled_back: bool,
-    null_value: bool,
-    kept_escape: bool,
-    certificate_expired: bool,
-    refused_value: Option<RefusedValue>,
+    /// Vault has returned an older version of a KV secret than the pod had.
+    pub rolled_back: bool,
+    /// A new value has [`Warning::NullValue`].
+    pub null_value: bool,
+    /// A new value has [`Warning::KeptEscape`].
+    pub kept_escape: bool,
+    /// A new value has [`Warning::CertificateExpired`].
+    pub certificate_expired: bool,
+    /// The cause of [`Failure::NotWritten`], if it is a value that no variable can hold.
+    pub refused_value: Option<RefusedValue>,
 }
 
 impl Report {
-    /// Whether Vault has returned an older version of a KV secret than the pod had.
-    #[must_use]
-    pub fn is_rolled_back(&self) -> bool {
-        self.rolled_back
-    }
-
-    /// See [`Report::is_rolled_back`]. Version 0.5.0 ignores it.
-    pub fn set_rolled_back(&mut self, rolled_back: bool) {
-        self.rolled_back = rolled_back;
-    }
-
-    /// The cause of [`Failure::NotWritten`], if it is a value that no variable can hold.
-    #[must_use]
-    pub fn refused_value(&self) -> Option<RefusedValue> {
-        self.refused_value
-    }
-
-    /// See [`Report::refused_value`]. Version 0.8.0 ignores it.
-    pub fn set_refused_value(&mut self, refused: Option<RefusedValue>) {
-        self.refused_value = refused;
-    }
-
     /// Whether a new value needs this warning.
     #[must_use]
     pub fn has_warning(&self, warning: Warning) -> bool {

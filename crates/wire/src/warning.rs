@@ -2,7 +2,6 @@
 
 /// What is wrong at a place in a pod, a Secret or a ConfigMap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Warning {
     /// `${vault:PATH}` lacks `#KEY`, and stays text.
     NoKey,

@@ -75,7 +75,7 @@ sandboxed_test!(unusable_token_of_a_call_pauses_the_calls, async {
     let controller = FakeController::start().await;
     let vault = FakeVault::start(|path, _| if path == PREFLIGHT { denied() } else { good(path) }).await;
     let mut keep = start_keep(tempfile::tempdir().unwrap(), &controller);
-    assert_eq!(controller.push(&push_body(&vault.address(), wire::VERIFY_TOKEN_FIELD)).await, 412);
+    assert_eq!(controller.push(&push_body(&vault.address(), r#","verifyToken":true"#)).await, 412);
     keep.wait_for_log("tokenCIDRs").await;
     keep.wait_for_log("the next call is in 60 minutes").await;
     let end = keep.stop().await;

@@ -95,7 +95,7 @@ sandboxed_test!(secret_id_that_may_be_spent_is_replaced, async {
     for row in rows().filter(|row| row.is_temporary) {
         let vault = failing_once(row).await;
         let init = Init::listening(&[]).await;
-        let push = || post(push_body(&vault.address(), wire::VERIFY_TOKEN_FIELD));
+        let push = || post(push_body(&vault.address(), r#","verifyToken":true"#));
         if row.may_be_executed {
             assert_eq!(push().await.status, 503, "{}", row.sender);
             assert_eq!(vault.tokens_at(APPROLE_LOGIN).len(), 1, "{}: refused logins lock the role", row.sender);

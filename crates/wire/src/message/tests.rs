@@ -48,13 +48,12 @@ fn newer_fields_come_last_if_set() {
 }
 
 #[test]
-fn verify_token_fits_between_the_parts() {
-    for push in [sample(), Push { attempt: Some("a-1".into()), ..sample() }] {
-        let [head, tail] = push.encode();
-        let body = [head.as_slice(), &encode_cas(None), VERIFY_TOKEN_FIELD.as_bytes(), &tail].concat();
-        let (decoded, options) = Push::decode_with_options(&body).ok().unwrap();
-        assert!(decoded == push && options.verify_token);
-        assert!(!Push::decode_with_options(&encoded(&push)).ok().unwrap().1.verify_token);
+fn verify_token_follows_the_bundle() {
+    let head = &SAMPLE[..SAMPLE.len() - 1];
+
+    for (attempt, rest) in [(None, ""), (Some("a-1".into()), r#","attempt":"a-1""#)] {
+        let push = Push { verify_token: true, attempt, ..sample() };
+        assert_eq!(str::from_utf8(&encoded(&push)).unwrap(), format!(r#"{head},"verifyToken":true{rest}}}"#));
     }
 }
 
@@ -134,13 +133,14 @@ proptest! {
         vault_cas in proptest::option::of(proptest::collection::vec(any::<u8>(), 1..60)),
         attempt in proptest::option::of("[!-~]{1,128}"),
         names in [text(), text(), text(), text(), text(), text()],
+        verify_token in any::<bool>(),
     ) {
         let [pod_name, pod_namespace, pod_uid, namespace, vault_server_name, vault_index] = names;
         let push = Push {
             token: Zeroizing::new(token),
             creation_time: Timestamp::new(seconds, nanos).unwrap(),
             ttl_secs, vault_addr, vault_cas, attempt, pod_name, pod_namespace, pod_uid, namespace, vault_server_name,
-            vault_index,
+            vault_index, verify_token,
         };
         prop_assert!(Push::decode(&encoded(&push)).ok() == Some(push));
     }

@@ -204,14 +204,16 @@ impl Reporter {
         let seconds_until = |at: Time| u32::try_from(at.saturating_sub(now).as_secs()).unwrap_or(u32::MAX);
         let Health { expiry, replaced, .. } = self.health;
 
-        let mut report = self.current.warnings;
-        report.outdated = self.current.outdated;
-        report.failure = self.current.failure;
-        report.expires_in = expiry.filter(|_| self.current.expires).map(|expiry| seconds_until(expiry.at));
-        report.replaced_expires_in =
-            replaced.filter(|_| self.current.replaced_expires).map(|replaced| seconds_until(replaced.expires));
-        report.recovered = self.accepted.has_trouble() && !self.current.has_trouble();
-        report
+        Report {
+            outdated: self.current.outdated,
+            failure: self.current.failure,
+            expires_in: expiry.filter(|_| self.current.expires).map(|expiry| seconds_until(expiry.at)),
+            replaced_expires_in: replaced
+                .filter(|_| self.current.replaced_expires)
+                .map(|replaced| seconds_until(replaced.expires)),
+            recovered: self.accepted.has_trouble() && !self.current.has_trouble(),
+            ..self.current.warnings
+        }
     }
 }
 

@@ -76,10 +76,12 @@ impl ValueWarnings {
 
     /// Returns a report that has only the warnings.
     pub(crate) fn current(&self, edit_refused: bool, now: Time) -> Report {
-        let mut report = Report::default();
-        report.edit_refused = edit_refused;
-        report.set_refused_value(self.refused_values.values().next().copied());
-        report.set_rolled_back(now < self.rolled_back_until);
+        let mut report = Report {
+            edit_refused,
+            refused_value: self.refused_values.values().next().copied(),
+            rolled_back: now < self.rolled_back_until,
+            ..Report::default()
+        };
 
         for (warning, _) in self.reported_until.iter().filter(|(_, until)| now < *until) {
             report.add_warning(*warning);

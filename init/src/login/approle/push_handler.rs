@@ -12,7 +12,7 @@ use wire::answer::{self, TokenFault, attempt_body};
 use wire::gojson::{self, Value};
 use wire::limits::{LOOKUP_MAX, WORK_MAX};
 use wire::proof::VAULT_FILE;
-use wire::{Push, PushOptions, duration, words};
+use wire::{Push, duration, words};
 
 use super::outcome::{PushError, PushOutcome};
 use super::push_slot::PushResult;
@@ -65,8 +65,8 @@ impl PushHandler {
         self.session.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    pub(crate) async fn handle(&self, push: &mut Push, options: PushOptions) -> PushOutcome {
-        let outcome = match self.process_with_named_vault(push, options).await {
+    pub(crate) async fn handle(&self, push: &mut Push) -> PushOutcome {
+        let outcome = match self.process_with_named_vault(push).await {
             Ok(()) => PushOutcome {
                 status: answer::DONE,
                 body: push.attempt.as_deref().map(attempt_body).unwrap_or_default(),
@@ -96,17 +96,17 @@ impl PushHandler {
 
     /// The controller's Vault token can issue the certificate with which a sender pushes. It cannot change the ConfigMap,
     /// so that decides which server gets the role_id.
-    async fn process_with_named_vault(&self, push: &mut Push, options: PushOptions) -> Result<(), PushError> {
+    async fn process_with_named_vault(&self, push: &mut Push) -> Result<(), PushError> {
         let started = Instant::now();
         let Some(volume) = &self.context.identity_volume else {
-            return self.process(push, options, started).await;
+            return self.process(push, started).await;
         };
 
         let named =
             volume.named_vault().map_err(|failure| unavailable(failure.what.trim_end_matches('.').to_owned()))?;
         let Some(named) = named else {
             log::debug(&format!("IDENTITY_PATH has no {VAULT_FILE}, so the push may choose the Vault."));
-            return self.process(push, options, started).await;
+            return self.process(push, started).await;
         };
 
         let is_other_vault = push.vault_addr != named.addr || push.namespace != named.namespace;
@@ -115,7 +115,7 @@ impl PushHandler {
         push.vault_server_name = named.server_name;
         push.namespace = named.namespace;
 
-        match self.process(push, options, started).await {
+        match self.process(push, started).await {
             // This is no sign of a theft.
             Err(PushError::Token(TokenFault::Used, ..)) if is_other_vault => {
                 let text = format!("the push is for another Vault than the one in {VAULT_FILE} of the CA ConfigMap");
@@ -125,7 +125,7 @@ impl PushHandler {
         }
     }
 
-    async fn process(&self, push: &Push, wanted: PushOptions, started: Instant) -> Result<(), PushError> {
+    async fn process(&self, push: &Push, started: Instant) -> Result<(), PushError> {
         // Checked before unwrapping, so that the push stays usable.
         self.context.directory.check()?;
 
@@ -171,7 +171,7 @@ impl PushHandler {
         }
 
         let login = self.login(&mut vault, &mount, &secret_id, started).await?;
-        if wanted.verify_token {
+        if push.verify_token {
             verify(&mut vault, &login, started).await?;
         }
 

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use wire::answer::{self, attempt_body};
 use wire::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, HEADERS_MAX, PATH};
 use wire::proof::PROOF_PATH;
-use wire::{Push, PushOptions, duration};
+use wire::{Push, duration};
 
 use super::connections::Connections;
 use super::listener::{accept, handshake, linger};
@@ -289,7 +289,7 @@ impl State {
         let discard = (!request.headers().contains_key(EXPECT)).then_some(DISCARD_BYTES_MAX);
         let read = timeout(BODY_MAX, body::read(request.into_body(), BODY_BYTES_MAX, discard)).await;
         let push = match read {
-            Ok(Ok(body)) => Push::decode_with_options(&body),
+            Ok(Ok(body)) => Push::decode(&body),
             Ok(Err(body::Error::TooLarge)) => {
                 log::debug_limited(&format!("Push from {peer} refused: longer than {BODY_BYTES_MAX} bytes."));
                 return response(answer::TOO_LARGE, format!("At most {BODY_BYTES_MAX} bytes."));
@@ -305,7 +305,7 @@ impl State {
         };
 
         match push {
-            Ok((push, options)) => self.handle_push(push, options, id, peer, last).await,
+            Ok(push) => self.handle_push(push, id, peer, last).await,
             Err(e) => {
                 log::debug_limited(&format!("Error decoding wrapped secret from {peer}: {e}."));
                 response(answer::NOT_A_PUSH, answer::NOT_A_PUSH_TEXT.to_owned())
@@ -316,7 +316,6 @@ impl State {
     async fn handle_push(
         self: Arc<Self>,
         push: Push,
-        options: PushOptions,
         id: u64,
         peer: IpAddr,
         last: &AtomicBool,
@@ -342,7 +341,7 @@ impl State {
 
         // In its own task: a sender that disconnects must not cancel the push halfway.
         let (result, outcome) = oneshot::channel();
-        tokio::spawn(Arc::clone(&self).process(push, options, result));
+        tokio::spawn(Arc::clone(&self).process(push, result));
 
         match outcome.await {
             Ok(outcome) => {
@@ -364,8 +363,8 @@ impl State {
         }
     }
 
-    async fn process(self: Arc<Self>, mut push: Push, options: PushOptions, result: oneshot::Sender<PushOutcome>) {
-        let outcome = self.handler.handle(&mut push, options).await;
+    async fn process(self: Arc<Self>, mut push: Push, result: oneshot::Sender<PushOutcome>) {
+        let outcome = self.handler.handle(&mut push).await;
         let end = outcome.is_final().then(|| outcome.failure.clone().map_or(Ok(()), Err));
         self.slot().release(outcome.result.clone());
 

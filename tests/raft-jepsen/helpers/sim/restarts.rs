@@ -70,9 +70,7 @@ pub(super) async fn run(controller: Controller, ports: Ports, leadership: Leader
 }
 
 async fn report(controller: &Controller, reports: &Reports) {
-    let mut report = wire::report::Report::default();
-    report.outdated = true;
-    report.replaced_expires_in = Some(600);
+    let report = wire::report::Report { outdated: true, replaced_expires_in: Some(600), ..Default::default() };
 
     loop {
         sleep(REPORT_INTERVAL).await;

@@ -50,8 +50,8 @@ impl CaBundle {
     }
 }
 
-/// The head of a push, the CA bundle, its options, and the rest.
-type Body = Full<Chain<Chain<Chain<Bytes, Bytes>, Bytes>, Bytes>>;
+/// The head of a push, the CA bundle, and the rest.
+type Body = Full<Chain<Chain<Bytes, Bytes>, Bytes>>;
 
 pub(super) struct TlsPodConnection {
     peer: SocketAddr,
@@ -150,11 +150,11 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
         namespace: request.vault.namespace.clone(),
         vault_server_name: request.vault.server_name.clone(),
         vault_index: secret.index.clone(),
+        verify_token: request.verify_token,
     };
 
     let [head, tail] = message.encode().map(Bytes::from_owner);
-    let options = Bytes::from(if request.verify_token { wire::VERIFY_TOKEN_FIELD } else { "" });
-    Full::new(head.chain(cas).chain(options).chain(tail))
+    Full::new(head.chain(cas).chain(tail))
 }
 
 /// Removes `token` from the text, in case the answer repeats it.

@@ -288,6 +288,6 @@ async fn a_push_can_ask_to_verify_the_token() {
     for verify_token in [false, true] {
         let (_, sent) = exchange_of(&PushRequest { verify_token, ..request() }, "", false).await;
         let (_, body) = sent.split_once("\r\n\r\n").unwrap();
-        assert_eq!(wire::Push::decode_with_options(body.as_bytes()).unwrap().1.verify_token, verify_token);
+        assert_eq!(wire::Push::decode(body.as_bytes()).unwrap().verify_token, verify_token);
     }
 }

@@ -185,15 +185,11 @@ impl Port {
 }
 
 pub(super) fn failing() -> Report {
-    let mut report = Report::default();
-    report.failure = Some(Failure::VaultUnavailable);
-    report
+    Report { failure: Some(Failure::VaultUnavailable), ..Report::default() }
 }
 
 fn outdated() -> Report {
-    let mut report = Report::default();
-    report.outdated = true;
-    report
+    Report { outdated: true, ..Report::default() }
 }
 
 fn is_accepted(response: &str) -> bool {

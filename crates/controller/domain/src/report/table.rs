@@ -362,7 +362,7 @@ impl Entry {
 
         if let Some(failure) = self.report.failure.filter(|failure| self.announced.failure != Some(*failure)) {
             self.announced.failure = Some(failure);
-            let refused = self.report.refused_value().filter(|_| failure == Failure::NotWritten);
+            let refused = self.report.refused_value.filter(|_| failure == Failure::NotWritten);
             return Some(refused.map_or(Announcement::RefreshFailed(failure), Announcement::ValueRefused));
         }
 
@@ -371,7 +371,7 @@ impl Entry {
             return Some(Announcement::RestartBlocked(obstacle));
         }
 
-        if self.report.is_rolled_back() && !self.announced.rolled_back {
+        if self.report.rolled_back && !self.announced.rolled_back {
             self.announced.rolled_back = true;
             return Some(Announcement::RolledBack);
         }

@@ -16,6 +16,7 @@ fn push(ttl_secs: i64) -> Push {
         namespace: None,
         vault_server_name: None,
         vault_index: None,
+        verify_token: false,
     }
 }
 

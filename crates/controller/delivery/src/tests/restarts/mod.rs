@@ -80,10 +80,8 @@ impl Rig {
         for (index, (namespace, application)) in self.api.applications.lock().iter().enumerate() {
             for pod in application.reporting_pods() {
                 let left = application.expiry(pod).unwrap().since(self.env.now());
-                let mut report = Report::default();
-                report.outdated = true;
-                report.failure = self.failure;
-                report.replaced_expires_in = Some(left.as_secs().try_into().unwrap());
+                let replaced_expires_in = Some(left.as_secs().try_into().unwrap());
+                let report = Report { outdated: true, failure: self.failure, replaced_expires_in, ..Report::default() };
                 all.push((api::pod(namespace, index, pod.number), report));
             }
         }
