@@ -1,7 +1,7 @@
 //! What `keep` reports to the controller: fixed codes, times and the name of a key, and never a value or free text.
 //!
 //! A report is `POST` [`PATH`] at the port for calls, with the pod's token and [`Report::query`]. `keep` repeats it while
-//! it holds, so a new leader needs no stored state. Commit 43b6d7f answers it with [`NOT_SUPPORTED`].
+//! it holds, so a new leader needs no stored state.
 
 use std::time::Duration;
 
@@ -19,9 +19,6 @@ pub const RESTART_HEADER: &str = "kubernetes-vault-restart";
 
 /// A header of [`ACCEPTED`], with a [`Restartable`] as its value. Version 0.7.0 never sends it.
 pub const RESTARTABLE_HEADER: &str = "kubernetes-vault-restartable";
-
-/// The answer of a controller that knows no reports.
-pub const NOT_SUPPORTED: u16 = 400;
 
 /// The longest time between two reports of a pod that is not healthy.
 pub const REPEAT_INTERVAL: Duration = Duration::from_secs(30);

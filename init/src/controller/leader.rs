@@ -61,14 +61,11 @@ pub(crate) enum LeaderError {
     Unreachable { causes: String, remedy: &'static str },
     /// The leader has refused, and says how long to wait.
     Refused { why: String, wait: Duration },
-    /// No replica has accepted the report, and at least one knows no reports.
-    ReportsNotSupported,
 }
 
 enum ReplicaError {
     /// Another replica may answer.
     Failed(String),
-    ReportsNotSupported,
     Refused {
         why: String,
         wait: Duration,
@@ -79,8 +76,7 @@ enum ReplicaError {
 #[derive(Clone, Copy)]
 pub(crate) struct Accepted {
     pub(crate) is_restart_under_way: bool,
-    /// A controller before 0.8.0 does not say.
-    pub(crate) restartable: Option<Restartable>,
+    pub(crate) restartable: Restartable,
 }
 
 pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result<Accepted, LeaderError> {
@@ -90,7 +86,9 @@ pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result
     let headers = response.headers();
     Ok(Accepted {
         is_restart_under_way: headers.contains_key(report::RESTART_HEADER),
-        restartable: headers.get(report::RESTARTABLE_HEADER).map(|code| Restartable::parse(code.as_bytes())),
+        restartable: headers
+            .get(report::RESTARTABLE_HEADER)
+            .map_or(Restartable::Unknown, |code| Restartable::parse(code.as_bytes())),
     })
 }
 
@@ -108,7 +106,6 @@ pub(crate) async fn send(
 
     let mut connections = JoinSet::new();
     let mut causes = Vec::new();
-    let mut has_old_replica = false;
     loop {
         if let Some(address) = addresses.next() {
             let connector = connector.clone();
@@ -123,13 +120,12 @@ pub(crate) async fn send(
         match timeout(ANSWER_MAX, Box::pin(answer)).await {
             Ok(Ok(response)) => return Ok((response, address)),
             Ok(Err(ReplicaError::Refused { why, wait })) => return Err(LeaderError::Refused { why, wait }),
-            Ok(Err(ReplicaError::ReportsNotSupported)) => has_old_replica = true,
             Ok(Err(ReplicaError::Failed(why))) => causes.push(format!("{address}: {why}")),
             Err(_) => causes.push(format!("{address}: no answer in time")),
         }
     }
 
-    Err(if has_old_replica { LeaderError::ReportsNotSupported } else { unreachable(causes.join("; "), CALL_REMEDY) })
+    Err(unreachable(causes.join("; "), CALL_REMEDY))
 }
 
 async fn ask(
@@ -142,9 +138,6 @@ async fn ask(
     match purpose {
         Purpose::Call if response.status() == StatusCode::SWITCHING_PROTOCOLS => return Ok(response),
         Purpose::Report(_) if response.status() == report::ACCEPTED => return Ok(response),
-        Purpose::Report(_) if response.status() == report::NOT_SUPPORTED => {
-            return Err(ReplicaError::ReportsNotSupported);
-        }
         _ => {}
     }
 

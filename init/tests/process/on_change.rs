@@ -56,12 +56,12 @@ sandboxed_test!(failure_and_its_end_are_reported, async {
     assert_eq!(controller.report(ACCEPTED).await, "recovered");
 });
 
-sandboxed_test!(released_controller_is_named_in_the_log, async {
+sandboxed_test!(refused_report_is_logged_and_files_are_updated, async {
     let controller = FakeController::start().await;
     let (_vault, volumes, credentials) = started(changes_once).await;
     let mut keep = keep(&volumes, credentials, &[variable(&controller.identity), ("ON_CHANGE", "restart")]);
     controller.report("400 Bad Request\r\ncontent-length: 0").await;
-    keep.wait_for_log("it is too old").await;
+    keep.wait_for_log("Cannot report to the controller").await;
     keep.wait_for_log("Updated the files").await;
     assert_eq!((volumes.file("a").as_str(), keep.stop().await.code), ("CANARY-2", Some(0)));
 });

@@ -121,12 +121,12 @@ sandboxed_test!(expired_variable_counts_while_no_restart_can_come, async {
     rig.controller.report(ACCEPTED).await;
     while keep.exec(&["ready", "--variables"]).await.code == Some(0) {}
 
-    // Each row has an answer, and the exit codes without and with --variables. The last answer is that of 0.7.0.
+    // Each row has an answer, and the exit codes without and with --variables.
     for (head, codes) in [
+        (format!("{HEADER} unknown"), [0, 8]),
         (format!("{HEADER} no"), [8, 8]),
         (format!("{HEADER} unknown"), [8, 8]),
         (format!("{HEADER} yes"), [0, 0]),
-        (ACCEPTED.to_owned(), [0, 8]),
     ] {
         // A changed report comes at once, and only after `keep` has handled the earlier answer.
         rig.set(DELETED);

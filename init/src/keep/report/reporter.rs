@@ -27,14 +27,10 @@ const EXPIRED_VARIABLE_MAX: Duration = Duration::from_secs(300);
 /// The controller has long forgotten a report by then, so its end needs no report.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
-/// Until a controller that knows no reports is tried again. It may be upgraded.
-const NOT_SUPPORTED_WAIT: Duration = Duration::from_secs(300);
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReportAnswer {
     Accepted,
     Failed { retry_after: Duration },
-    NotSupported,
 }
 
 /// A report without its times, which change each second.
@@ -73,10 +69,7 @@ pub(crate) struct Reporter {
     sent: Conditions,
     /// Until then, the leader may have a request for a restart whose answer has not arrived.
     unanswered_until: Time,
-    /// The leader may have a request that no longer holds.
-    must_withdraw: bool,
     retry: Retry,
-    paused_until: Time,
     jitter: Jitter,
 }
 
@@ -93,9 +86,7 @@ impl Reporter {
             repeat_at: Time::ZERO,
             sent: Conditions::default(),
             unanswered_until: Time::ZERO,
-            must_withdraw: false,
             retry: Retry::default(),
-            paused_until: Time::ZERO,
             jitter: Jitter(seed),
         }
     }
@@ -125,9 +116,9 @@ impl Reporter {
         }
 
         let has_asked = now < self.unanswered_until || self.accepted.asks_for_restart();
-        self.must_withdraw = has_asked && !self.current.asks_for_restart();
+        let must_withdraw = has_asked && !self.current.asks_for_restart();
 
-        let differs = self.must_withdraw || self.current != self.accepted;
+        let differs = must_withdraw || self.current != self.accepted;
         self.differs_since = differs.then(|| self.differs_since.unwrap_or(now));
         if self.send_at().is_none_or(|at| now < at) {
             return None;
@@ -151,7 +142,6 @@ impl Reporter {
                 self.accepted = self.sent;
                 self.accepted_at = now;
                 self.unanswered_until = Time::ZERO;
-                self.paused_until = Time::ZERO;
                 self.differs_since = None;
 
                 let left = self.restart_needed_by().and_then(|expires| expires.checked_sub(now));
@@ -159,11 +149,6 @@ impl Reporter {
                 self.repeat_at = now + self.jitter.apply(wait);
             }
             ReportAnswer::Failed { retry_after } => self.retry.fail(now, retry_after, &mut self.jitter),
-            ReportAnswer::NotSupported if self.must_withdraw => self.retry.fail(now, Duration::ZERO, &mut self.jitter),
-            ReportAnswer::NotSupported => {
-                self.retry.succeed();
-                self.paused_until = now + NOT_SUPPORTED_WAIT;
-            }
         }
     }
 
@@ -183,13 +168,8 @@ impl Reporter {
             None if self.current == Conditions::default() => return None,
             None => self.repeat_at,
         };
-        let due = due.max(self.retry.earliest(self.restart_needed_by())?);
 
-        // The replica that knows no reports may be a follower, and the leader's answer may have been lost.
-        if self.must_withdraw {
-            return Some(due);
-        }
-        Some(due.max(self.paused_until))
+        Some(due.max(self.retry.earliest(self.restart_needed_by())?))
     }
 
     fn restart_needed_by(&self) -> Option<Time> {
@@ -302,21 +282,6 @@ mod tests {
     }
 
     #[test]
-    fn old_replica_does_not_pause_a_withdrawal() {
-        for first_answer in [ReportAnswer::Accepted, ReportAnswer::NotSupported] {
-            let reporter = &mut Reporter::new(1);
-            run(reporter, (HEALTHY, true), 0, 2, first_answer);
-
-            let tries = run(reporter, (HEALTHY, false), 2, 20, ReportAnswer::NotSupported).len();
-            assert!((2..10).contains(&tries), "{tries}");
-
-            run(reporter, (HEALTHY, false), 20, 700, ReportAnswer::NotSupported);
-            assert_eq!(run(reporter, (HEALTHY, false), 700, 770, ReportAnswer::NotSupported), []);
-            assert_eq!(run(reporter, (HEALTHY, true), 770, 772, ReportAnswer::Accepted).len(), 1);
-        }
-    }
-
-    #[test]
     fn withdrawal_ends_when_the_leader_has_forgotten_the_request() {
         let failed = ReportAnswer::Failed { retry_after: Duration::ZERO };
         let reporter = &mut Reporter::new(1);
@@ -347,11 +312,5 @@ mod tests {
     fn urgent_restart_is_requested_more_often() {
         let health = Health { replaced: Some(Replaced { expires: secs(20), since: secs(0) }), ..HEALTHY };
         assert!(run(&mut Reporter::new(1), (health, true), 0, 20, ReportAnswer::Accepted).len() >= 6);
-    }
-
-    #[test]
-    fn released_controller_is_tried_every_five_minutes() {
-        let reports = run(&mut Reporter::new(1), (HEALTHY, true), 0, 700, ReportAnswer::NotSupported);
-        assert_eq!(reports.iter().map(|(second, _)| *second).collect::<Vec<_>>(), [1, 301, 601]);
     }
 }

@@ -39,12 +39,10 @@ impl RestartAnswers {
     }
 
     pub(super) fn conclude(&mut self, result: &Result<Accepted, LeaderError>, now: Time) -> Restartable {
-        match result {
-            Ok(Accepted { restartable: Some(Restartable::Unknown), .. }) => {}
-            // With a controller that does not say, the probe works as it did with that version.
-            Ok(accepted) => self.decided = accepted.restartable.unwrap_or(Restartable::Unknown),
-            Err(LeaderError::ReportsNotSupported) => self.decided = Restartable::No,
-            Err(LeaderError::Unreachable { .. } | LeaderError::Refused { .. }) => {}
+        if let Ok(accepted) = result
+            && accepted.restartable != Restartable::Unknown
+        {
+            self.decided = accepted.restartable;
         }
 
         // A failure in the report does not count. It may be a deleted secret, and unready pods would block the rollout
@@ -85,7 +83,7 @@ mod tests {
     }
 
     fn accepted(answers: &mut RestartAnswers, answer: Restartable, second: u64) -> Restartable {
-        let accepted = Accepted { is_restart_under_way: false, restartable: Some(answer) };
+        let accepted = Accepted { is_restart_under_way: false, restartable: answer };
         answers.conclude(&Ok(accepted), Duration::from_secs(second))
     }
 

@@ -65,7 +65,6 @@ impl ReportSender {
         let is_rolling_out = match result {
             // After a failure the leader knows of no restart, although a rollout may go on.
             Ok(accepted) if report.failure.is_none() => Some(accepted.is_restart_under_way),
-            Err(LeaderError::ReportsNotSupported) => Some(false),
             _ => None,
         };
 
@@ -80,9 +79,6 @@ impl ReportSender {
                 log::debug("Reported to the controller.");
                 self.has_logged = false;
                 return ReportAnswer::Accepted;
-            }
-            Err(LeaderError::ReportsNotSupported) => {
-                (ReportAnswer::NotSupported, "it is too old. Upgrade it, for Events and restarts.".to_owned())
             }
             Err(LeaderError::Refused { why, wait }) => (ReportAnswer::Failed { retry_after: wait }, format!("{why}.")),
             Err(LeaderError::Unreachable { causes, remedy }) => {

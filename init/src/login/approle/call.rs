@@ -24,7 +24,6 @@ pub(crate) async fn controller(identity: &IdentityVolume) -> Result<(Box<dyn Str
             return Err(wait);
         }
         Err(LeaderError::Unreachable { causes, remedy }) => (causes, remedy),
-        Err(LeaderError::ReportsNotSupported) => unreachable!("a call is not a report"),
     };
 
     log_failure(identity, &causes, remedy);
