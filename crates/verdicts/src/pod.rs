@@ -67,10 +67,8 @@ pub(crate) enum Evidence {
     /// The sidecar's log has not been read yet.
     InLog,
     OfSidecar(Summary),
-    /// A release before 0.7.0 tells only when it has read its secrets, and when the first one expires.
-    OlderRelease {
-        expires_seconds: Option<i64>,
-    },
+    /// The pod has only a token, or the init container of the Go version.
+    NoSummary,
     /// This verdict applies to all secrets.
     Lacking(Verdict),
 }
@@ -175,7 +173,7 @@ impl Pod {
         self.evidence = match log.map(Summary::last_in) {
             Ok(Some(Ok(summary))) => Evidence::OfSidecar(summary),
             Ok(None) if self.at_start.sources.is_empty() => {
-                unknown("the sidecar publishes no versions", Advice::OlderRelease)
+                unknown("the sidecar publishes no versions", Advice::NoSummary)
             }
             Ok(_) => unknown("the sidecar's log has no complete summary", Advice::RotatedLog),
             Err(why) => unknown(&format!("the sidecar's log cannot be read: {why}"), Advice::LogAccess),
@@ -301,18 +299,16 @@ fn evidence(
     if pod.spec.node_name.is_empty() && init.state.terminated.is_none() && init.state.running.is_none() {
         return Evidence::NoNode;
     }
-    let Some(end) = init.state.terminated.as_ref().filter(|end| end.exit_code == 0) else {
+    if init.state.terminated.as_ref().is_none_or(|end| end.exit_code != 0) {
         return lacks_role_id(pod, init).unwrap_or_else(|| not_working("the init container", init, Advice::InitLog));
-    };
+    }
 
     match (sidecar, summary) {
         (Some(sidecar), _) if sidecar.state.running.is_some() => Evidence::InLog,
         (Some(sidecar), _) => not_working("the sidecar", &sidecar, Advice::SidecarLog),
         (None, Some(Ok(_))) => Evidence::AtStart,
         (None, Some(Err(Incomplete))) => unknown("the kubelet has cut the pod's list of versions", Advice::CutList),
-        (None, None) => Evidence::OlderRelease {
-            expires_seconds: wire::report::parse_expiry(&end.message).and_then(|seconds| seconds.try_into().ok()),
-        },
+        (None, None) => Evidence::NoSummary,
     }
 }
 

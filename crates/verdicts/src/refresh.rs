@@ -67,7 +67,7 @@ impl Pod {
     }
 }
 
-/// A sidecar of 0.7.0 does not say which rotation of a static role it has.
+/// A static role has no time if Vault's response lacked `last_vault_rotation`.
 fn changed_in_pod(origin: &Origin) -> Option<i64> {
     match origin.kind {
         Kind::Versioned => origin.version.map(|version| version.created_micros),

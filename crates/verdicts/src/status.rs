@@ -34,7 +34,7 @@ pub struct Status {
     /// The request for its log, or for one of its paths, has failed or is still to come. A 403 of Vault does not count,
     /// and neither does a terminating pod: on a lost node, it stays until the node is deleted.
     pub is_unchecked: bool,
-    /// The pod has published a summary, now or earlier. So it has no older release.
+    /// The pod has published a summary, now or earlier. A sidecar without secrets never does.
     has_shown_summary: bool,
     faults: BTreeSet<Fault>,
 }
@@ -60,9 +60,6 @@ impl Pod {
         let seen_state = verdicts.iter().map(|verdict| verdict.state).max()?;
 
         let mut expiries = Vec::from_iter(verdicts.iter().filter_map(|verdict| verdict.final_expiry_seconds));
-        if let Evidence::OlderRelease { expires_seconds } = self.evidence {
-            expiries.extend(expires_seconds);
-        }
 
         let mut faults = BTreeSet::new();
         for verdict in verdicts.into_iter().filter(|verdict| verdict.state > State::Unknown) {
@@ -186,8 +183,8 @@ impl Pod {
             Evidence::InLog => true,
             Evidence::Lacking(verdict) => match verdict.advice {
                 Some(Advice::CutList) => false,
-                // After a restart in place, a log that was just rotated looks like that of an older release.
-                Some(Advice::OlderRelease) => earlier.has_shown_summary,
+                // After a restart in place, a log that was just rotated looks like that of a sidecar without secrets.
+                Some(Advice::NoSummary) => earlier.has_shown_summary,
                 _ => true,
             },
             _ => false,

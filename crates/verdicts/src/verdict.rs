@@ -133,7 +133,7 @@ pub enum Advice {
     SidecarLog,
     AwaitRenewal,
     Starting,
-    OlderRelease,
+    NoSummary,
     NewerRelease,
     CutList,
     OtherInitList,
@@ -199,21 +199,21 @@ impl Advice {
                 "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."
             }
             Self::Starting => "Try again later. kubectl describe pod shows what the pod waits for.",
-            Self::OlderRelease => {
-                "Pods publish their versions from kubernetes-vault 0.7.0. Upgrade it, and restart the pods."
+            Self::NoSummary => {
+                "Restart the pods with the current init image, and with the default terminationMessagePath for our containers."
             }
             Self::NewerRelease => "Use this command in the version of the pods.",
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }
             Self::OtherInitList => {
-                "Restart the pods with an image of 0.8.0 or later. If this stays, give a container that gets only a token an empty SECRET_FILES. Otherwise the list is too long: move some references to our first init container and its sidecar."
+                "Restart the pods with the current init image. If this stays, give a container that gets only a token an empty SECRET_FILES. Otherwise the list is too long: move some references to our first init container and its sidecar."
             }
             Self::SameSettings => {
                 "Give the sidecar the same SECRET_ENV, SECRET_FILES, SECRET_RESOLVE and envFrom as the init container, and replace the pods."
             }
             Self::HiddenReferences => {
-                "Restart the pods with an image of 0.7.0 or later. If they get only a token, give our containers an empty SECRET_ENV and an empty SECRET_FILES in env."
+                "Restart the pods with the current init image. If they get only a token, give our containers an empty SECRET_ENV and an empty SECRET_FILES in env."
             }
             Self::RotatedLog => {
                 "The sidecar repeats its summary within five minutes, or after a new value of the annotation pod.boostport.com/vault-refresh."

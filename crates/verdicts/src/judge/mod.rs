@@ -54,9 +54,6 @@ impl Pod {
         if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
             verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
         }
-        if let Evidence::OlderRelease { expires_seconds } = self.evidence {
-            verdicts.extend(expired(expires_seconds, times.now_seconds, Advice::Restart));
-        }
 
         verdicts
     }
@@ -84,7 +81,7 @@ impl Pod {
             _ if self.has_summary() => {
                 Verdict::new(State::Unknown, "the pod has not read this secret", Advice::Restart)
             }
-            _ => Verdict::new(State::Unknown, "the pod publishes no versions", Advice::OlderRelease),
+            _ => Verdict::new(State::Unknown, "the pod publishes no versions", Advice::NoSummary),
         }
     }
 }
@@ -179,14 +176,6 @@ impl SourceInPod<'_> {
             (Err(verdict), _) if verdict.state == State::Missing => verdict,
             // The pod would get that version once it has a node.
             (_, Evidence::NoNode) if self.source.version().is_some() => self.answer.by_pin(self.source),
-            (Ok(version), Evidence::OlderRelease { .. })
-                if self
-                    .pod
-                    .init_finished_millis
-                    .is_some_and(|finished| version.created_micros / 1_000_000 > finished / 1_000) =>
-            {
-                Verdict::other_version(format!("version {} is newer than the pod", version.number), Advice::Restart)
-            }
             _ => self.pod.lack_of_evidence(),
         }
     }

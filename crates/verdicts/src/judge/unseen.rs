@@ -1,6 +1,6 @@
 //! Judges the secrets that a pod may have, although neither its spec nor a summary names them.
 //!
-//! Most such pods have none. So a state that 0.7.0 does not report is a doubt, which changes no exit code.
+//! Most such pods have none. So the verdict is usually a doubt, which changes no exit code.
 
 use crate::pod::Pod;
 use crate::verdict::{Advice, State, Verdict};
@@ -38,7 +38,7 @@ impl Pod {
     fn of_hidden_references(&self) -> Verdict {
         let lack = self.lack_of_evidence();
 
-        if lack.advice == Some(Advice::OlderRelease) {
+        if lack.advice == Some(Advice::NoSummary) {
             return Verdict::doubt("neither the spec nor a summary shows the pod's secrets", Advice::HiddenReferences);
         }
         if lack.state == State::Failing && self.declared.is_editable {

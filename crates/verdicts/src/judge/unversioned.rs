@@ -59,7 +59,7 @@ impl SourceInPod<'_> {
             return if own == rotated_micros { self.answers.unless_cached(Verdict::PROVEN) } else { outdated };
         }
 
-        // A pod of 0.7.0 does not say which rotation it has.
+        // Vault's response to the pod had no `last_vault_rotation`.
         let is_older = self.pod.init_finished_millis.is_some_and(|end| end / 1_000 + CLOCK_ERROR_SECONDS < rotated);
         if is_older && !self.has_sidecar {
             return outdated;

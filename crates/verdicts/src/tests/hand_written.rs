@@ -31,7 +31,7 @@ fn with_env_from() -> Value {
     pod["spec"]["initContainers"][1]["restartPolicy"] = json!("Always");
 
     for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
-        container["image"] = json!("registry:5000/init:0.8.0");
+        container["image"] = json!("registry:5000/init:1.2.3");
         container["env"] = json!([]);
         container["envFrom"] = json!([{}]);
     }
@@ -213,7 +213,7 @@ fn sidecar_belongs_to_the_container_with_its_volumes() {
     pod["spec"]["initContainers"][0]["volumeMounts"] = json!([{"name": "files"}]);
     pod["spec"]["initContainers"][1]["image"] = json!("registry:5000/init:0.8.1@sha256:1");
 
-    let token = json!({"name": "token", "image": "registry:5000/init:0.8.0", "envFrom": [{"prefix": "A"}]});
+    let token = json!({"name": "token", "image": "registry:5000/init:1.2.3", "envFrom": [{"prefix": "A"}]});
     pod["spec"]["initContainers"].as_array_mut().unwrap().insert(0, token);
     let status = json!({"name": "token", "state": {"terminated": {"message": r#"secrets={"sources":[]}"#}}});
     push(&mut pod["status"]["initContainerStatuses"], status);

@@ -169,15 +169,10 @@ fn no_cut_summary_is_current() {
 }
 
 #[test]
-fn older_release_tells_its_age_and_expiry() {
+fn pod_without_a_summary_is_unknown() {
     assert_eq!(state(&pod("attempt=a"), ""), Unknown);
-    assert_eq!(verdict(&pod("expires=2000"), "", Content::Denied).detail, "2 hours ago");
-    assert_eq!(verdict(&pod(""), "", present(2, 101_000_000, "k")).state, Outdated);
-
-    let mut elsewhere = pod("");
-    let env = elsewhere["spec"]["initContainers"][0]["env"].as_array_mut().unwrap();
-    env.push(json!({"name": "VAULT_ADDR", "value": "https://other"}));
-    assert_eq!(verdict(&elsewhere, "", present(2, 101_000_000, "k")).state, Unknown);
+    assert_eq!(verdict(&pod("expires=2000"), "", Content::Denied).state, Unknown);
+    assert_eq!(verdict(&pod(""), "", present(2, 101_000_000, "k")).state, Unknown);
 }
 
 #[test]

@@ -154,7 +154,7 @@ fn termination_message_has_one_time_for_all_reads() {
 }
 
 #[test]
-fn released_pod_has_read_after_its_start() {
+fn read_without_a_time_follows_the_start() {
     let summary = read_at("unversioned", None);
     assert_eq!(since(39, Some(0), &pod(&summary), ""), PROVEN);
     assert_eq!(since(40, Some(0), &pod(&summary), "").0, Unknown);
@@ -166,8 +166,8 @@ fn released_pod_has_read_after_its_start() {
 
 #[test]
 fn static_role_is_compared_with_its_last_rotation() {
-    let released = json!({"source": "secret/db", "kind": "staticRole"});
-    let role = with(released.clone(), "rotatedMicros", json!(99_000_000));
+    let without_time = json!({"source": "secret/db", "kind": "staticRole"});
+    let role = with(without_time.clone(), "rotatedMicros", json!(99_000_000));
     let elsewhere = with(role.clone(), "mount", json!("other"));
 
     for (secret, rotated, expected) in [
@@ -175,10 +175,10 @@ fn static_role_is_compared_with_its_last_rotation() {
         (&role, 100, Outdated),
         (&role, 10, Outdated),
         (&elsewhere, 100, Unknown),
-        (&released, 39, Current),
-        (&released, 40, Unknown),
-        (&released, 160, Unknown),
-        (&released, 161, Outdated),
+        (&without_time, 39, Current),
+        (&without_time, 40, Unknown),
+        (&without_time, 160, Unknown),
+        (&without_time, 161, Outdated),
     ] {
         let verdict = verdict(&pod(&line(secret)), "", Content::StaticRole { rotated_micros: rotated * 1_000_000 });
         assert_eq!((verdict.state, verdict.is_proven()), (expected, expected == Current), "{secret} {rotated}");

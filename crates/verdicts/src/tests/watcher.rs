@@ -101,7 +101,7 @@ fn expiry_is_final_if_nothing_renews_it() {
 
     for (pod, secret, expected) in [
         (pod(&line(&lease)), &lease, Some(NOW + 9)),
-        (pod(&format!("expires={}", NOW + 9)), &lease, Some(NOW + 9)),
+        (pod(&format!("expires={}", NOW + 9)), &lease, None),
         (with_sidecar(0, 101), &lease, None),
         (with_sidecar(0, 101), &with(lease.clone(), "failure", json!("sealed")), Some(NOW + 9)),
         (with_sidecar(0, 101), &replaced, Some(NOW + 5)),
@@ -158,7 +158,7 @@ fn rotated_log_ends_no_fault_after_a_restart_in_place() {
     let outdated = status(&object, &[kv(1)], &answers, None);
     assert_eq!(later(&later(&outdated)).state, Outdated);
 
-    // A sidecar of an older release never has a summary, so its fault ends when it runs again.
+    // A sidecar without secrets never has a summary, so its fault ends when it runs again.
     object["status"]["containerStatuses"][1]["state"] = json!({"terminated": {"exitCode": 1}});
     let failing = status(&object, &[], &answers, None);
     assert_eq!((failing.state, later(&failing).state), (Failing, Unknown));
