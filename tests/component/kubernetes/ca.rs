@@ -16,7 +16,7 @@ use crate::helpers::suite::{LIMIT, Suite};
 
 testbed::cases! {
     Shared: a_deleted_configmap_is_restored,
-    Shared: released_roles_restore_it_too,
+    Shared: a_role_without_watch_restores_it_and_warns,
     Shared: all_namespaces_get_it_after_a_late_permission,
     Shared: a_quota_is_reported_on_the_waiting_pod,
     Shared: added_labels_satisfy_an_admission_policy,
@@ -119,8 +119,8 @@ async fn a_deleted_configmap_is_restored(suite: &Suite) -> Result<()> {
     Ok(())
 }
 
-async fn released_roles_restore_it_too(suite: &Suite) -> Result<()> {
-    ensure!(restores(suite, &["create", "patch", "list"]).await?.contains("may not watch the ConfigMap"));
+async fn a_role_without_watch_restores_it_and_warns(suite: &Suite) -> Result<()> {
+    ensure!(restores(suite, &["create", "patch", "list"]).await?.contains("cannot watch the ConfigMap"));
     Ok(())
 }
 

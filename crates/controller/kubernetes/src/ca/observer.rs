@@ -1,5 +1,4 @@
-//! Reports in which namespaces the ConfigMap exists: by a list and a watch on its name, or by repeated lists if the
-//! controller may not watch.
+//! Reports in which namespaces the ConfigMap exists, by a list and a watch on its name. A new list follows each failed watch.
 //!
 //! It reads only metadata, because a team can put 1 MiB into its ConfigMap.
 
@@ -23,8 +22,6 @@ use util::log_limit::LogLimit;
 
 /// Between two lists. The API server answers them from its cache.
 const LIST_PAUSE: Duration = Duration::from_secs(5);
-/// Between two watches that are forbidden: the permission may be granted later.
-const FORBIDDEN_PAUSE: Duration = Duration::from_secs(60);
 /// The API server ends a watch after this time, as for pods.
 const WATCH_SECONDS: u32 = 290;
 /// A watch that ends this much earlier or later was interrupted, perhaps by a restore of etcd. A new list follows.
@@ -45,8 +42,6 @@ pub(super) struct Observer {
     watched: NamespaceFilter,
     sender: mpsc::Sender<Observation>,
     log_limit: LogLimit,
-    /// Set while the last watch was forbidden.
-    next_watch: Option<Instant>,
 }
 
 impl Observer {
@@ -58,18 +53,18 @@ impl Observer {
         };
 
         let selector = format!("metadata.name={}", ca_config_map(&writer.service));
-        Self { api, selector, watched: watched.clone(), sender, log_limit: LogLimit::default(), next_watch: None }
+        Self { api, selector, watched: watched.clone(), sender, log_limit: LogLimit::default() }
     }
 
     /// Never returns.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
         let mut failures = 0_u32;
         loop {
             match self.list().await {
                 Ok(version) => {
                     failures = 0;
                     let pause = sleep(LIST_PAUSE);
-                    self.watch_if_allowed(version).await;
+                    self.watch(version).await;
                     pause.await;
                     continue;
                 }
@@ -97,26 +92,11 @@ impl Observer {
         Ok(list.metadata.resource_version.unwrap_or_default())
     }
 
-    async fn watch_if_allowed(&mut self, version: String) {
-        if self.next_watch.is_some_and(|at| Instant::now() < at) {
-            return;
-        }
-
-        let was_forbidden = self.next_watch.take().is_some();
+    async fn watch(&self, version: String) {
         match self.watch_until_interrupted(version).await {
-            Err(AccessError::Answered { code: 403, .. }) => {
-                self.next_watch = Some(Instant::now() + FORBIDDEN_PAUSE);
-                if !was_forbidden {
-                    tracing::info!(
-                        "the controller may not watch the ConfigMap with its CAs, so it lists it every {} s",
-                        LIST_PAUSE.as_secs()
-                    );
-                }
-            }
             // The version is too old: the next list has a new one.
-            Err(AccessError::Answered { code: 410, .. }) => {}
+            Ok(()) | Err(AccessError::Answered { code: 410, .. }) => {}
             Err(error) => self.warn("watch", &error.to_string()),
-            Ok(()) => {}
         }
     }
 
