@@ -48,7 +48,7 @@ plan_revocation() {
   run "$vault" list auth/token/accessors > /dev/null
   needs update auth/token/lookup-accessor
 
-  # In 0.8.0, a token that may not revoke could remove an application without tokens.
+  # A token that may not revoke can still remove an application without tokens.
   if [ -n "$needs_evidence" ]; then
     needs_revocation
   elif [ -n "$(missing_rules 'update auth/token/revoke-accessor')" ]; then

@@ -141,7 +141,7 @@ fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant)
 
         // An empty summary tells the command `secrets` that these variables have led to no reference.
         let has_secret_variable = SECRET_VARIABLES.iter().any(|name| std::env::var_os(name).is_some());
-        // This comes last, because released controllers read only the start of the message.
+        // This comes last, because the controller reads only the start of the message.
         if has_secret_variable || summary != Summary::default() {
             exit::append_to_message(&summary.line());
         }

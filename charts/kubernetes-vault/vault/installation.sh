@@ -2,7 +2,7 @@
 # Finds the installation of kubectl's cluster, and checks that the cluster, Vault and the installation belong together.
 #
 # Only evidence stops a script: the cluster's keys, its controller's configuration, or its role_ids. Without any, a script
-# of 0.8.0 warns and goes on, because pipelines rely on it. The later scripts set $needs_evidence, and stop.
+# warns and goes on, because pipelines rely on it. A script that sets $needs_evidence stops.
 
 . "$here/record.sh"
 
@@ -166,7 +166,7 @@ find_controller() {
   namespace=${NAMESPACE:-${controller%:*}}
   check_name "the controller's namespace in Vault" "$namespace"
 
-  # Before 0.9.0, the account had the name of the Service, unless a user has changed the role.
+  # Without a record, the account has the name of the Service, unless a user has changed the role.
   own_service=$(recorded "$installation" controller_service)
   if [ -z "$own_service" ]; then
     uri=$("$vault" read -field=allowed_uri_sans "$pki/roles/kubernetes-vault-peer" 2> /dev/null) || uri=
@@ -378,7 +378,7 @@ check_default_store() {
   remedy="Set KV_MOUNT, or record it once: KV_MOUNT=STORE sh $here/install.sh --apply."
   others=$(other_installations)
 
-  # Before 0.9.0, such a run has never reached this installation.
+  # No variable has named this installation, so the default store would be a guess.
   if [ -z "${INSTALLATION:-}" ] && [ "$installation" != "$DEFAULT_INSTALLATION" ]; then
     stop "$unknown. $remedy"
   fi

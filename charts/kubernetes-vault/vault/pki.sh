@@ -56,7 +56,7 @@ case $addr in https://*) ;; *)
 https:// address in POD_VAULT_ADDR."
 esac
 
-# Whether the mount has all roles, so that there is nothing to add. Earlier releases did not mark their mount.
+# Whether the mount has all roles, so that there is nothing to add. An existing mount may lack our description.
 has_roles() {
   roles=$(run "$vault" list "$mount/roles") || exit
   [ "$(echo "$roles" | grep -cxE 'kubernetes-vault-(metrics|peer)|prometheus')" = 3 ]

@@ -31,7 +31,7 @@ recorded() {
 }
 
 # cluster_of INSTALLATION: prints whether it trusts kubectl's cluster: same, other, other-by-record or unknown.
-# An older script may have changed the keys since the record was written, so the JWT mount comes first.
+# A user may have changed the keys since the record was written, so the JWT mount comes first.
 cluster_of() {
   if [ -z "$cluster_keys$cluster_keys_url" ] || [ -z "$(auth_mount "$1-jwt")$(recorded "$1" controller_namespace)" ]; then
     echo unknown
@@ -81,7 +81,7 @@ write_record() {
     return
   fi
 
-  # A token that was enough for an earlier release must stay enough.
+  # The record is optional, so a token without this permission only gets a warning.
   "$vault" auth tune "$@" "$installation/" > /dev/null 2>&1 ||
     warn "the record of $installation was not updated, so keep setting this script's variables in each shell. Writing it \
 needs \"update\" on sys/mounts/auth/$installation/tune."

@@ -145,7 +145,7 @@ fn whole_value(text: &str) -> Option<Vec<Piece<'_>>> {
     }
 
     if is_ciphertext(words) {
-        // Version 0.4.0 took a ciphertext without `/` for text, and some applications decrypt it.
+        // A ciphertext without `/` stays text, because some applications decrypt it.
         return invalid(TextError::Ciphertext).filter(|_| words.contains('/'));
     }
     if words == "login" {

@@ -36,7 +36,7 @@ pub const NOT_A_PUSH_TEXT: &str = "Could not decode wrapped secret.";
 pub const METHOD_TEXT: &str = "The / endpoint only support POSTs";
 
 /// A header of [`DONE`]: the pod reads a reference from a Secret or ConfigMap as text. The controller makes an Event of
-/// it, and older controllers ignore it.
+/// it.
 pub const UNRESOLVED_HEADER: &str = "unresolved-reference";
 /// The longest value of [`UNRESOLVED_HEADER`]. The note of an Event holds 1,024 bytes.
 pub const UNRESOLVED_CHARS_MAX: usize = 960;
@@ -86,7 +86,7 @@ impl TokenFault {
     }
 }
 
-/// The body of an answer: the cause, and on a second line the remedy. Older controllers show only the first line.
+/// The body of an answer: the cause, and on a second line the remedy.
 #[must_use]
 pub fn with_remedy(cause: &str, remedy: Option<&str>) -> String {
     remedy.map_or_else(|| cause.to_owned(), |remedy| format!("{cause}\n{remedy}"))

@@ -14,10 +14,10 @@ pub const PATH: &str = "/v1/report";
 /// The leader's answer to a report that it accepts.
 pub const ACCEPTED: u16 = 204;
 
-/// A header of [`ACCEPTED`]: a restart will replace the pod, as far as the leader knows. Version 0.4.0 never sends it.
+/// A header of [`ACCEPTED`]: a restart will replace the pod, as far as the leader knows.
 pub const RESTART_HEADER: &str = "kubernetes-vault-restart";
 
-/// A header of [`ACCEPTED`], with a [`Restartable`] as its value. Version 0.7.0 never sends it.
+/// A header of [`ACCEPTED`], with a [`Restartable`] as its value.
 pub const RESTARTABLE_HEADER: &str = "kubernetes-vault-restartable";
 
 /// The longest time between two reports of a pod that is not healthy.
@@ -71,7 +71,7 @@ pub enum Failure {
     NoToken,
     /// The application does not accept the request to reload its files.
     Reload,
-    /// The kubelet has restarted only `keep`, and not all containers. Version 0.4.0 refuses this code.
+    /// The kubelet has restarted only `keep`, and not all containers.
     NotRestarted,
 }
 
@@ -134,7 +134,7 @@ impl Report {
         }
     }
 
-    /// Adds a warning about a new value, and ignores any other. Version 0.6.0 reads only [`Warning::NotEncoded`].
+    /// Adds a warning about a new value, and ignores any other.
     pub fn add_warning(&mut self, warning: Warning) {
         match warning {
             Warning::NotEncoded => self.not_encoded = true,

@@ -23,9 +23,9 @@ pub enum Warning {
     KeyMismatch,
     /// Argo Workflows has copied a step with a reference into a variable, which it writes to the node's disk.
     InArgoTemplate,
-    /// A stored certificate has expired. Version 0.7.0 ignores this warning.
+    /// A stored certificate has expired.
     CertificateExpired,
-    /// A reference inside a text lacks `${...}`, and stays text. Version 0.8.0 ignores this warning and the next.
+    /// A reference inside a text lacks `${...}`, and stays text.
     NoBraces,
     /// A line of `vault-secret-env` seems to contain the next one.
     JoinedLines,

@@ -56,7 +56,7 @@ impl IdentityVolume {
     pub(crate) fn open(configured: Option<String>, credentials: &Path) -> Result<Option<Self>, ExitError> {
         let path = match configured {
             Some(path) => PathBuf::from(path),
-            // An older pod spec may use the default path for its credentials.
+            // A pod spec for the Go version may use the default path for its credentials.
             None if Path::new(IDENTITY_PATH).exists() && !credentials.starts_with(IDENTITY_PATH) => {
                 IDENTITY_PATH.into()
             }
@@ -84,7 +84,7 @@ impl IdentityVolume {
         read(&self.path.join("token"), TOKEN_BYTES_MAX)
     }
 
-    /// `None` if the ConfigMap is from an older controller, or from Git.
+    /// `None` if the ConfigMap lacks that key, as a copy in Git may.
     pub(crate) fn named_vault(&self) -> Result<Option<NamedVault>, ExitError> {
         let file = self.path.join(VAULT_FILE);
         match read_projected_file(&file, BODY_BYTES_MAX) {

@@ -80,7 +80,7 @@ impl History {
         Self { origin, places: places.collect(), is_held_back: false }
     }
 
-    /// The saved history may lack a write: `keep` was killed in between, or an older release has run.
+    /// The saved history may lack a write: `keep` may have been killed in between.
     pub(crate) fn resume(saved: Option<Self>, digests: Digests, now_millis: i64) -> Self {
         let unknown = || {
             let places = digests.keys().map(|place| (place.clone(), vec![Value::default()])).collect();

@@ -92,7 +92,7 @@ sandboxed_test!(error_names_the_variable_around_a_reference, async {
     for (reference, expected) in [
         ("kv/a#k # in URL", format!("Cannot write a part of the variable app/URL {quote}")),
         ("kv/a#typo # in URL", "a part of the variable app/URL from kv/a#typo: the secret has no such key".to_owned()),
-        ("kv/a#k", format!("the variable that has $(VAULT_REFERENCE_0_1) in the container app {quote}")),
+        ("kv/a#k", format!("app/VAULT_REFERENCE_0_1 {quote}")),
     ] {
         let volumes = SecretVolumes::new();
         let line = format!("app/VAULT_REFERENCE_0_1={reference}");

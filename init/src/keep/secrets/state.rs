@@ -40,19 +40,19 @@ pub(crate) struct State {
     pub(crate) sources: Vec<(String, SourceRecord)>,
     pub(crate) leases: LeaseIds,
     pub(crate) owners: Vec<(TokenId, Secret)>,
-    /// Only the init container writes them, so a `keep` that restarts looks them up. Version 0.5.0 ignores them.
+    /// Only the init container writes them, so a `keep` that restarts looks them up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) mounts: Vec<Mount>,
-    /// The latest read of each KV source has returned this version. Version 0.5.0 ignores them.
+    /// The latest read of each KV source has returned this version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) versions: BTreeMap<String, Version>,
-    /// Running containers have these sources in variables, and `keep` can see their restarts. Version 0.5.0 ignores them.
+    /// Running containers have these sources in variables, and `keep` can see their restarts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) in_variables: Vec<String>,
-    /// Each source has one. Version 0.6.0 ignores them, and does not write them.
+    /// Each source has one. The state of 0.6.0 has none.
     #[serde(default)]
     pub(crate) histories: BTreeMap<String, History>,
-    /// Vault says at these paths whether a source's certificate is revoked. Version 0.6.0 ignores them.
+    /// Vault says at these paths whether a source's certificate is revoked.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) status_paths: BTreeMap<String, String>,
 }

@@ -32,7 +32,7 @@ pub(crate) struct Record {
     /// The application started with this token, and may never read the file again.
     pub(crate) is_first: bool,
     pub(crate) was_renewed: bool,
-    /// With `token_num_uses`: at least this many. Version 0.4.0 ignores it, and does not write it.
+    /// With `token_num_uses`: at least this many. The state of 0.4.0 lacks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) uses_left: Option<u32>,
 }

@@ -1,6 +1,6 @@
 //! The files of `keep`: the token that the application reads, and the state for the next start.
 //!
-//! The state is a file of its own, which older versions ignore. Without it `keep` knows only the current token.
+//! The state is a file of its own. Without it `keep` knows only the current token.
 
 use std::io;
 use std::sync::Arc;

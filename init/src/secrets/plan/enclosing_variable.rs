@@ -1,7 +1,7 @@
 //! Finds the name by which the user knows the target of a line of SECRET_ENV.
 //!
 //! The policy gives each reference inside a variable's value a variable of its own, which the user has never seen. It
-//! names the user's variable in the line's comment, because older init containers ignore that.
+//! names the user's variable in the line's comment.
 
 /// The names of the policy's variables start with this.
 const PREFIX: &str = "VAULT_REFERENCE_";
@@ -17,11 +17,8 @@ pub(super) fn describe(line: &str) -> Option<String> {
         return None;
     }
 
-    Some(match line.rsplit_once(COMMENT) {
-        Some((_, variable)) => format!("a part of the variable {container}/{}", variable.trim()),
-        // The policies up to version 0.7.0 write no comment.
-        None => format!("a part of the variable that has $({name}) in the container {container}"),
-    })
+    let (_, variable) = line.rsplit_once(COMMENT)?;
+    Some(format!("a part of the variable {container}/{}", variable.trim()))
 }
 
 /// Returns the line's reference with its options.

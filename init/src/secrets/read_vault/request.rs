@@ -58,7 +58,7 @@ pub(crate) struct Mount {
     /// The type of the secrets engine.
     pub(super) kind: String,
     pub(super) engine: Engine,
-    /// Version 0.6.0 ignores it, and does not write it.
+    /// The state of 0.6.0 lacks it.
     pub(super) accessor: Option<String>,
 }
 

@@ -25,10 +25,10 @@ pub(crate) struct SourceRecord {
     pub(crate) current: Option<LeaseRecord>,
     /// The oldest first.
     pub(crate) replaced: Vec<LeaseRecord>,
-    /// The first scheduled rotation that has not been seen yet. Commit 43b6d7f ignores it, and does not write it.
+    /// The first scheduled rotation that has not been seen yet. The state of commit 43b6d7f lacks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rotation_due: Option<Time>,
-    /// The values that were replaced first, if they expire, and their lease. Version 0.4.0 ignores it, and does not write it.
+    /// The values that were replaced first, if they expire, and their lease. The state of 0.4.0 lacks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_replaced: Option<(Replaced, Option<LeaseId>)>,
 }
