@@ -72,6 +72,11 @@ async fn check(world: &World, section: Section) -> Result<()> {
     // the timeout.
     let timed_out = message.contains("timed out");
     let first = message.trim_end_matches(" Exiting.").trim_end_matches('.');
+    // Our own sentence replaces the error of Go's time package.
+    let first = match first.split_once(": time: ") {
+        Some((variable, _)) => format!("{variable}: {}", duration::Error),
+        None => first.to_owned(),
+    };
     ended.expect(if timed_out { 3 } else { 2 }, &[&first.replace('"', "\\\"")])?;
 
     let fatal = ended.err.lines().filter(|line| line.contains("level=fatal")).count();

@@ -1,10 +1,10 @@
 //! Durations in Go's syntax: `1h30m`, `1.5h`, `500ms`, `0`, `-1s`.
 //!
-//! Existing pod specs and configurations contain them, so the grammar, limits and error texts are those of Go's
+//! Existing pod specs and configurations contain them, so the grammar and the limits are those of Go's
 //! `time.ParseDuration`. Text that Go rejects (`30`, `1d`, `5M`) is rejected here, too. The available crates differ
 //! from Go in some cases.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use jiff::SignedDuration;
 
@@ -25,61 +25,24 @@ const UNITS: [(&str, u64); 8] = [
 /// Go counts nanoseconds in an `int64`; this is the magnitude of its minimum.
 const LIMIT: u64 = 1 << 63;
 
-/// Why a text is not a duration. `Display` gives Go's error text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Error {
-    /// The text does not match the grammar, or the duration is too long.
-    Invalid(String),
-    /// A number without a unit, such as `5`.
-    MissingUnit(String),
-    /// A unit that Go does not know, such as `d`.
-    UnknownUnit {
-        /// The unit as written.
-        unit: String,
-        /// The whole text.
-        text: String,
-    },
-}
+/// The text does not match the grammar, or the duration is too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Error;
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Invalid(text) => write!(f, "time: invalid duration {}", Quoted(text)),
-            Self::MissingUnit(text) => write!(f, "time: missing unit in duration {}", Quoted(text)),
-            Self::UnknownUnit { unit, text } => {
-                write!(f, "time: unknown unit {} in duration {}", Quoted(unit), Quoted(text))
-            }
-        }
+        f.write_str("write a duration such as 500ms, 90s or 1h30m, with h as the largest unit")
     }
 }
 
 impl std::error::Error for Error {}
 
-/// Quotes as Go's `time` package does: bytes outside of printable ASCII become `\xNN`.
-struct Quoted<'a>(&'a str);
-
-impl fmt::Display for Quoted<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_char('"')?;
-        for byte in self.0.bytes() {
-            match byte {
-                b'"' | b'\\' => write!(f, "\\{}", char::from(byte))?,
-                b' '..=0x7f => f.write_char(char::from(byte))?,
-                _ => write!(f, "\\x{byte:02x}")?,
-            }
-        }
-
-        f.write_char('"')
-    }
-}
-
 /// Parses a duration by Go's grammar: `[-+]?([0-9]*(\.[0-9]*)?[a-z]+)+`, or `0` with an optional sign.
 ///
 /// # Errors
 ///
-/// The same as in Go's `time.ParseDuration`.
+/// Go's `time.ParseDuration` rejects the text.
 pub fn parse(text: &str) -> Result<SignedDuration, Error> {
-    let invalid = || Error::Invalid(text.to_owned());
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
         Some(b'+') => (false, &text[1..]),
@@ -90,24 +53,23 @@ pub fn parse(text: &str) -> Result<SignedDuration, Error> {
         return Ok(SignedDuration::ZERO);
     }
     if rest.is_empty() {
-        return Err(invalid());
+        return Err(Error);
     }
 
     let mut total = 0_u64;
     while !rest.is_empty() {
-        let (nanos, after) = parse_term(rest, text)?;
+        let (nanos, after) = parse_term(rest)?;
         // Go's sum overflows to zero at twice the limit. Rejecting that is the only difference.
-        total = total.checked_add(nanos).filter(|&sum| sum <= LIMIT).ok_or_else(invalid)?;
+        total = total.checked_add(nanos).filter(|&sum| sum <= LIMIT).ok_or(Error)?;
         rest = after;
     }
 
     let nanos = if negative { 0_i64.checked_sub_unsigned(total) } else { 0_i64.checked_add_unsigned(total) };
-    nanos.map(SignedDuration::from_nanos).ok_or_else(invalid)
+    nanos.map(SignedDuration::from_nanos).ok_or(Error)
 }
 
-/// Parses a number with its unit and returns the rest. `text` is the whole duration, for errors.
-fn parse_term<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), Error> {
-    let invalid = || Error::Invalid(text.to_owned());
+/// Parses a number with its unit and returns the rest.
+fn parse_term(rest: &str) -> Result<(u64, &str), Error> {
     let (whole_digits, rest) = split_digits(rest);
     let mut whole = 0_u64;
     for digit in whole_digits.bytes() {
@@ -115,26 +77,20 @@ fn parse_term<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), Error> {
             .checked_mul(10)
             .and_then(|tens| tens.checked_add(u64::from(digit - b'0')))
             .filter(|&number| number <= LIMIT)
-            .ok_or_else(invalid)?;
+            .ok_or(Error)?;
     }
 
     let (fraction_digits, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
     if whole_digits.is_empty() && fraction_digits.is_empty() {
-        return Err(invalid());
+        return Err(Error);
     }
 
     let unit_len = rest.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(rest.len());
     let (unit, rest) = rest.split_at(unit_len);
-    if unit.is_empty() {
-        return Err(Error::MissingUnit(text.to_owned()));
-    }
+    let &(_, scale) = UNITS.iter().find(|(name, _)| *name == unit).ok_or(Error)?;
 
-    let Some(&(_, scale)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-        return Err(Error::UnknownUnit { unit: unit.to_owned(), text: text.to_owned() });
-    };
-
-    let nanos = whole.checked_mul(scale).filter(|&n| n <= LIMIT).ok_or_else(invalid)?;
-    let nanos = nanos.checked_add(fraction_of(fraction_digits, scale)).filter(|&n| n <= LIMIT).ok_or_else(invalid)?;
+    let nanos = whole.checked_mul(scale).filter(|&n| n <= LIMIT).ok_or(Error)?;
+    let nanos = nanos.checked_add(fraction_of(fraction_digits, scale)).filter(|&n| n <= LIMIT).ok_or(Error)?;
     Ok((nanos, rest))
 }
 

@@ -79,7 +79,7 @@ fn base64() {
 #[test]
 fn duration() {
     fuzzing::text(&["1h30m", "-1.5s", "+.25ms", "0", "3µs9ns", "2562047h47m16.854775807s"], |text| {
-        let parsed = duration::parse(text).inspect_err(|error| assert!(!error.to_string().contains('\n'))).ok()?;
+        let parsed = duration::parse(text).ok()?;
         assert_eq!(duration::parse(&duration::format(parsed)), Ok(parsed));
         Some(())
     });

@@ -81,11 +81,10 @@ fn invalid_variables_are_named() {
     let expected = "UNWRAP_SECRET cannot be false if RETRIEVE_TOKEN is true.";
     assert_eq!(error(&[ROLE, ("UNWRAP_SECRET", "false"), ("TIMEOUT", "x")]), expected);
 
-    for (timeout, expected) in [
-        ("5", "Invalid timeout (5): time: missing unit in duration \"5\"."),
-        ("abc", "Invalid timeout (abc): time: invalid duration \"abc\"."),
-        ("5d", "Invalid timeout (5d): time: unknown unit \"d\" in duration \"5d\"."),
-    ] {
+    for timeout in ["5", "abc", "5d"] {
+        let expected = format!(
+            "Invalid timeout ({timeout}): write a duration such as 500ms, 90s or 1h30m, with h as the largest unit."
+        );
         assert_eq!(error(&[ROLE, ("TIMEOUT", timeout)]), expected);
     }
 

@@ -68,13 +68,9 @@ sandboxed_test!(log_level_is_checked_first, async {
     fails_with(&env, 2, r#"Invalid LOG_LEVEL. Valid values are \"debug\" and \"error\"."#).await;
 });
 
-sandboxed_test!(timeout_errors_match_go, async {
-    for (timeout, text) in [
-        ("5", r#"Invalid timeout (5): time: missing unit in duration \"5\""#),
-        ("abc", r#"Invalid timeout (abc): time: invalid duration \"abc\""#),
-        ("5d", r#"Invalid timeout (5d): time: unknown unit \"d\" in duration \"5d\""#),
-    ] {
-        fails_with(&[("TIMEOUT", timeout)], 2, text).await;
+sandboxed_test!(invalid_timeout_is_named, async {
+    for timeout in ["5", "abc", "5d"] {
+        fails_with(&[("TIMEOUT", timeout)], 2, &format!("Invalid timeout ({timeout}): write a duration")).await;
     }
 });
 

@@ -59,37 +59,37 @@ fn durations_that_go_accepts() {
 }
 
 #[test]
-fn errors_match_go() {
-    for (text, expected) in [
-        ("", r#"time: invalid duration """#),
-        ("3", r#"time: missing unit in duration "3""#),
-        ("5", r#"time: missing unit in duration "5""#),
-        ("30", r#"time: missing unit in duration "30""#),
-        ("-", r#"time: invalid duration "-""#),
-        ("s", r#"time: invalid duration "s""#),
-        (".", r#"time: invalid duration ".""#),
-        ("-.", r#"time: invalid duration "-.""#),
-        (".s", r#"time: invalid duration ".s""#),
-        ("+.s", r#"time: invalid duration "+.s""#),
-        ("abc", r#"time: invalid duration "abc""#),
-        (" 5s", r#"time: invalid duration " 5s""#),
-        ("5s ", r#"time: unknown unit "s " in duration "5s ""#),
-        ("5d", r#"time: unknown unit "d" in duration "5d""#),
-        ("1d", r#"time: unknown unit "d" in duration "1d""#),
-        ("5M", r#"time: unknown unit "M" in duration "5M""#),
-        ("1h-30m", r#"time: unknown unit "h-" in duration "1h-30m""#),
-        ("1e3s", r#"time: unknown unit "e" in duration "1e3s""#),
-        ("\u{b5}s\"\\", r#"time: invalid duration "\xc2\xb5s\"\\""#),
-        ("1\u{ffff}", r#"time: unknown unit "\xef\xbf\xbf" in duration "1\xef\xbf\xbf""#),
-        ("9223372036854775810ns", r#"time: invalid duration "9223372036854775810ns""#),
-        ("9223372036854775808ns", r#"time: invalid duration "9223372036854775808ns""#),
-        ("-9223372036854775809ns", r#"time: invalid duration "-9223372036854775809ns""#),
-        ("9223372036854776us", r#"time: invalid duration "9223372036854776us""#),
-        ("3000000h", r#"time: invalid duration "3000000h""#),
-        ("9223372036854775.808us", r#"time: invalid duration "9223372036854775.808us""#),
-        ("9223372036854ms775us808ns", r#"time: invalid duration "9223372036854ms775us808ns""#),
+fn durations_that_go_rejects() {
+    for text in [
+        "",
+        "3",
+        "5",
+        "30",
+        "-",
+        "s",
+        ".",
+        "-.",
+        ".s",
+        "+.s",
+        "abc",
+        " 5s",
+        "5s ",
+        "5d",
+        "1d",
+        "5M",
+        "1h-30m",
+        "1e3s",
+        "\u{b5}s\"\\",
+        "1\u{ffff}",
+        "9223372036854775810ns",
+        "9223372036854775808ns",
+        "-9223372036854775809ns",
+        "9223372036854776us",
+        "3000000h",
+        "9223372036854775.808us",
+        "9223372036854ms775us808ns",
     ] {
-        assert_eq!(parse(text).map_err(|e| e.to_string()), Err(expected.to_owned()), "{text}");
+        assert_eq!(parse(text), Err(Error), "{text}");
     }
 }
 
@@ -148,11 +148,11 @@ proptest! {
 
     #[test]
     fn parse_never_panics(text in any::<String>()) {
-        let _ = parse(&text).map_err(|e| e.to_string());
+        let _ = parse(&text);
     }
 
     #[test]
     fn parse_never_panics_on_similar_text(text in "[-+]?([0-9]{0,20}(\\.[0-9]{0,20})?(ns|us|\u{b5}s|ms|s|m|h|d)?){0,3}") {
-        let _ = parse(&text).map_err(|e| e.to_string());
+        let _ = parse(&text);
     }
 }
