@@ -1,5 +1,6 @@
 //! Reads PEM text. Errors never quote the content: a file that was configured by mistake may hold a key.
 
+use ::pem::{EncodeConfig, LineEnding, Pem, encode_config};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 pub use wire::verifier::certificates;
@@ -25,16 +26,11 @@ pub fn append(bundle: &mut String, pem: &str) {
     bundle.push_str(pem);
 }
 
+/// `encode_many_config` would put an empty line between two certificates.
 pub(crate) fn encode(certificates: &[CertificateDer<'_>]) -> String {
-    let mut pem = String::new();
-    for certificate in certificates {
-        pem += "-----BEGIN CERTIFICATE-----\n";
-        // 48 bytes make a line of 64 characters.
-        pem.extend(certificate.chunks(48).map(|line| wire::base64_encode(line) + "\n"));
-        pem += "-----END CERTIFICATE-----\n";
-    }
+    let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
 
-    pem
+    certificates.iter().map(|der| encode_config(&Pem::new("CERTIFICATE", der.to_vec()), config)).collect()
 }
 
 pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
@@ -53,6 +49,13 @@ fn is_encrypted(pem: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lines_have_64_characters_and_none_is_empty() {
+        let block = format!("-----BEGIN CERTIFICATE-----\n{}\nAA==\n-----END CERTIFICATE-----\n", "A".repeat(64));
+
+        assert_eq!(encode(&[vec![0; 49].into(), vec![0; 49].into()]), block.repeat(2));
+    }
 
     #[test]
     fn a_bundle_of_several_stays_pem() {

@@ -2,9 +2,8 @@
 
 use std::collections::HashSet;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use pem::{EncodeConfig, LineEnding, Pem, encode_config};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use x509_parser::extensions::ParsedExtension;
@@ -14,9 +13,6 @@ use super::CertificateError;
 
 /// One value may have several times as many as there are public roots. The search for issuers compares all pairs.
 pub(super) const CERTIFICATES_MAX: usize = 1_000;
-
-/// A line of PEM has 64 characters.
-const LINE_BYTES: usize = 48;
 
 /// OpenSSL reads these blocks too. The first may forbid uses of its certificate, which our files could not express.
 const OTHER_LABELS: [&str; 2] = ["TRUSTED CERTIFICATE", "X509 CERTIFICATE"];
@@ -222,16 +218,9 @@ pub(super) fn normalized(text: &str) -> Zeroizing<String> {
     Zeroizing::new(lines.flat_map(|line| [line, "\n"]).collect())
 }
 
+/// `encode_many_config` would put an empty line between two certificates.
 pub(super) fn pem(certificates: &[&Certificate]) -> String {
-    let mut text = String::new();
-    for certificate in certificates {
-        text += "-----BEGIN CERTIFICATE-----\n";
-        for line in certificate.der.chunks(LINE_BYTES) {
-            STANDARD.encode_string(line, &mut text);
-            text.push('\n');
-        }
-        text += "-----END CERTIFICATE-----\n";
-    }
+    let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
 
-    text
+    certificates.iter().map(|one| encode_config(&Pem::new("CERTIFICATE", one.der.to_vec()), config)).collect()
 }
