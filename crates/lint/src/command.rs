@@ -316,7 +316,7 @@ impl<R: Read> Reader<R> {
             return Err(InputError::TooLarge);
         }
 
-        match str::from_utf8(&bytes) {
+        match str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}')) {
             Ok(text) if !text.contains('\0') => Ok(Input::new(name, dialect::without_helm_notes(text))),
             _ => Err(InputError::NotText(name)),
         }

@@ -10,7 +10,7 @@ use crate::log;
 /// The limit for a push.
 const BYTES_MAX: u64 = wire::limits::BODY_BYTES_MAX as u64;
 
-/// Some Windows editors put it at the start of a text file.
+/// Some Windows editors write it. It would hide the first certificate from the application.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(crate) struct CaFile {
@@ -38,9 +38,7 @@ impl CaFile {
     }
 
     pub(crate) fn from_text(text: String) -> Result<Self, CaFileError> {
-        let mut pem = without_byte_order_mark(text.into_bytes());
-        pem.push(b'\n');
-        wire::verifier::certificates(&pem).map_err(CaFileError::Text)?;
+        let pem = checked((text + "\n").as_bytes()).map_err(CaFileError::Text)?;
         Ok(Self { last: Mutex::new((pem, false)), path: None })
     }
 
@@ -71,15 +69,12 @@ fn read(path: &str) -> Result<Vec<u8>, CaFileError> {
         return Err(CaFileError::TooLong(path.to_owned()));
     }
 
-    let pem = without_byte_order_mark(pem);
-    wire::verifier::certificates(&pem).map_err(|why| CaFileError::Content(path.to_owned(), why))?;
-    Ok(pem)
+    checked(&pem).map_err(|why| CaFileError::Content(path.to_owned(), why))
 }
 
-/// The byte order mark would hide the first certificate from the application.
-fn without_byte_order_mark(mut pem: Vec<u8>) -> Vec<u8> {
-    if pem.starts_with(BYTE_ORDER_MARK) {
-        pem.drain(..BYTE_ORDER_MARK.len());
-    }
-    pem
+fn checked(pem: &[u8]) -> Result<Vec<u8>, &'static str> {
+    let pem = pem.strip_prefix(BYTE_ORDER_MARK).unwrap_or(pem);
+    wire::verifier::certificates(pem)?;
+
+    Ok(pem.to_vec())
 }

@@ -77,8 +77,6 @@ impl Config {
     /// Reads `yaml`; `env` returns the value of an environment variable. Opens the files that the configuration names,
     /// to check that they can be read.
     pub fn parse(yaml: &str, env: &impl Fn(&str) -> Option<String>) -> Result<(Self, Vec<Diagnostic>), ConfigError> {
-        // The parser counts a byte order mark as a column, and then reads the second section as another document.
-        let yaml = yaml.strip_prefix('\u{feff}').unwrap_or(yaml);
         let (mut root, more_documents) = tree::parse(yaml, &mut Budget::default(), LIMIT).map_err(|error| {
             let (line, what) = text::pasted_artifact(yaml, error.line.unwrap_or(usize::MAX)).unzip();
             invalid_file(what.unwrap_or(error.what), line.or(error.line))

@@ -200,8 +200,8 @@ impl<'a, 'r> PodCheck<'a, 'r> {
     }
 
     fn check_secret_files(&mut self) {
-        let text = self.pod.option("secret-files").unwrap_or_default().trim_start_matches('\u{feff}');
-        for (index, line) in text.lines().enumerate() {
+        let text = self.pod.option("secret-files").unwrap_or_default();
+        for (index, line) in line::split(text).enumerate() {
             let location = self.annotation("secret-files", index + 1);
             self.results.remember(&search(line.split_once('=').unwrap_or_default().1), |_| location.clone());
 

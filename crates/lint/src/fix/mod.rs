@@ -62,14 +62,11 @@ fn join(inputs: &[Input]) -> Zeroizing<String> {
     let is_json = inputs.len() > 1 && inputs.iter().all(|input| yaml::is_json(&input.text));
     let mut parts = Vec::new();
     for (index, input) in inputs.iter().enumerate() {
-        if index == 0 {
-            parts.push(input.text.as_str());
-            continue;
+        if index > 0 {
+            let has_line_break = inputs[index - 1].text.ends_with('\n');
+            parts.extend([if has_line_break { "" } else { "\n" }, if is_json { "" } else { "---\n" }]);
         }
-
-        let has_line_break = inputs[index - 1].text.ends_with('\n');
-        parts.extend([if has_line_break { "" } else { "\n" }, if is_json { "" } else { "---\n" }]);
-        parts.push(input.text.trim_start_matches('\u{feff}'));
+        parts.push(input.text.as_str());
     }
 
     parts.concat().into()

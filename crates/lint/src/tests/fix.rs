@@ -44,8 +44,8 @@ fn only_the_new_lines_differ() {
     );
     assert_eq!(fixed_text(&input), expected);
 
-    let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
-    assert_eq!(fixed_text(&windows(&input)), windows(&expected));
+    let windows = |text: &str| text.replace('\n', "\r\n");
+    assert_eq!(fixed_text(&format!("\u{feff}{}", windows(&input))), windows(&expected));
 }
 
 #[test]

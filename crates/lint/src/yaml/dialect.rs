@@ -13,8 +13,8 @@ const HELM_NOTES: [&str; 2] = ["Pulled: ", "Digest: "];
 
 /// Makes comments of Helm's notes, so that kubectl can read the output of `--fix`.
 pub(crate) fn without_helm_notes(text: &str) -> Zeroizing<String> {
-    let mut rest = text.trim_start_matches('\u{feff}');
-    let mut parts = vec![&text[..text.len() - rest.len()]];
+    let mut rest = text;
+    let mut parts = Vec::new();
     for line in rest.split_inclusive('\n').take_while(|line| HELM_NOTES.iter().any(|note| line.starts_with(note))) {
         parts.extend(["# ", line]);
         rest = &rest[line.len()..];

@@ -10,8 +10,6 @@ use serde::de::IgnoredAny;
 use super::{Document, Input, Node, Scalar, Style, Value};
 use crate::error::{DEPTH_MAX, INPUT_BYTES_MAX, InputError, NODES_MAX, Problem};
 
-const BYTE_ORDER_MARK: char = '\u{feff}';
-
 /// What all inputs hold so far, with their aliases expanded.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Budget {
@@ -70,7 +68,7 @@ pub(crate) fn is_json(text: &str) -> bool {
 
 /// `kubectl` also reads several JSON objects without `---` between them, which is not YAML.
 fn json_values(text: &str) -> Option<Vec<Range<usize>>> {
-    let json = text.trim_start_matches(BYTE_ORDER_MARK).trim_start();
+    let json = text.trim_start();
     if !json.starts_with('{') {
         return None;
     }

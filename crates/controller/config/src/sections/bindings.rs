@@ -150,7 +150,7 @@ impl File<'_> {
 
 impl Reader {
     fn read(&mut self, name: &str, yaml: &str) {
-        let file = File { name: name.into(), yaml: yaml.strip_prefix('\u{feff}').unwrap_or(yaml) };
+        let file = File { name: name.into(), yaml };
         let (root, more) = match tree::parse(file.yaml, &mut self.used, LIMIT) {
             Ok(parsed) => parsed,
             Err(error) => {

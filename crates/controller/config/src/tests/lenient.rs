@@ -69,6 +69,14 @@ fn file_is_read_in_the_encodings_of_windows() {
     let utf16: Vec<u8> = format!("\u{feff}{MINIMAL}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(load(&utf16).ok().unwrap().0.vault.addr.as_str(), "http://vault:8200");
 
+    assert!(load(format!("\u{feff}{}", MINIMAL.trim_start()).as_bytes()).is_ok());
+
+    for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let without_mark: Vec<u8> = format!("# a\n{MINIMAL}").encode_utf16().flat_map(to_bytes).collect();
+        let error = load(&without_mark).err().unwrap().to_string();
+        assert!(error.contains("UTF-16 without a byte order mark: save the file as UTF-8"), "{error}");
+    }
+
     // Not text at all.
     let error = load(&[0xff, 0xfe, b'a']).err().unwrap().to_string();
     assert!(error.contains("the file has a character that is not UTF-8"), "{error}");
@@ -167,12 +175,12 @@ kubernetes:
     let list = self::warnings(&format!("---\n{MINIMAL}---\nvault: 1\n"));
     assert!(list.len() == 1 && list[0].contains("more than one YAML document"), "{list:?}");
 
-    // JSON is YAML; so is a file with a byte order mark and Windows' line ends.
+    // JSON is YAML; so is a file with Windows' line ends.
     accept(
         "{\"vault\": {\"addr\": \"http://v\", \"token\": \"t\"}, \"kubernetes\": {\"watchNamespace\": \"a\", \
             \"serviceNamespace\": \"b\", \"service\": \"c\"}}",
     );
-    accept(&format!("\u{feff}{}", MINIMAL.replace('\n', "\r\n")));
+    accept(&MINIMAL.replace('\n', "\r\n"));
 }
 
 proptest! {

@@ -6,24 +6,12 @@ use zeroize::Zeroizing;
 /// Replaces bytes that are not UTF-8.
 const NO_UTF8: char = char::REPLACEMENT_CHARACTER;
 
-/// Reads UTF-8, or UTF-16 as Windows saves it. Invalid bytes become a character that is an error outside of comments.
+/// Reads UTF-8, or UTF-16 with a byte order mark, and removes the mark. Invalid bytes become a character that is an
+/// error outside of comments.
 pub(crate) fn decode(bytes: &[u8]) -> Zeroizing<String> {
-    let utf16 = |from: fn([u8; 2]) -> u16| {
-        let units: Zeroizing<Vec<u16>> =
-            Zeroizing::new(bytes.chunks_exact(2).map(|two| from([two[0], two[1]])).collect());
-        let mut text = String::from_utf16_lossy(&units);
-        // An odd number of bytes: the file is truncated, or not text.
-        text.extend((bytes.len() % 2 == 1).then_some(NO_UTF8));
-        text
-    };
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
 
-    // Without a byte order mark, an ASCII character at the start shows the byte order.
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    };
-    Zeroizing::new(text)
+    Zeroizing::new(text.into_owned())
 }
 
 /// The first character that YAML reads as part of a text but that was probably not intended, and how to replace it.
@@ -51,6 +39,12 @@ pub(crate) fn misleading_character(text: &str) -> Option<String> {
 /// Finds what a text processor or a chat has left in the file and YAML does not accept: the last case up to line
 /// `until`, as line number and message.
 pub(crate) fn pasted_artifact(yaml: &str, until: usize) -> Option<(usize, String)> {
+    // YAML refuses this character everywhere, even in a comment.
+    if let Some((before, _)) = yaml.split_once('\0') {
+        let what = "has a zero byte, as in UTF-16 without a byte order mark: save the file as UTF-8";
+        return Some((before.matches('\n').count() + 1, what.to_owned()));
+    }
+
     let yaml = Zeroizing::new(yaml.replace("\r\n", "\n"));
     let lines = yaml.split(['\n', '\r']).take(until).enumerate();
     let found = lines.filter_map(|(index, line)| {
@@ -75,15 +69,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn utf16_is_read_with_and_without_a_mark() {
+    fn byte_order_mark_names_the_encoding() {
         let text = "vault: é\r\n";
-        let units = |mark: &str| format!("{mark}{text}").encode_utf16().collect::<Vec<_>>();
-        for mark in ["", "\u{feff}"] {
-            let little: Vec<u8> = units(mark).iter().flat_map(|unit| unit.to_le_bytes()).collect();
-            let big: Vec<u8> = units(mark).iter().flat_map(|unit| unit.to_be_bytes()).collect();
-            for bytes in [little, big, format!("{mark}{text}").into_bytes()] {
-                assert_eq!(decode(&bytes).trim_start_matches('\u{feff}'), text, "{bytes:?}");
-            }
+        let marked = format!("\u{feff}{text}");
+        let little: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+
+        for bytes in [little, big, marked.into_bytes(), text.into()] {
+            assert_eq!(*decode(&bytes), text, "{bytes:?}");
         }
     }
 

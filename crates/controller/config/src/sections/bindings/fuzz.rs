@@ -25,7 +25,7 @@ fn bindings() {
         };
 
         let parsed = parse(file.to_vec()).inspect_err(within_limits).ok()?;
-        let with_mark = format!("\u{feff}{}", text::decode(file).trim_start_matches('\u{feff}'));
+        let with_mark = format!("\u{feff}{}", *text::decode(file));
         let utf16 = with_mark.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parse(utf16), Ok(parsed));
         Some(())
