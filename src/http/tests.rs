@@ -90,7 +90,7 @@ async fn invalid_requests_do_not_stop_the_listener() {
     for (request, status) in [
         (huge.as_bytes(), "431"),
         (b"GET /metrics\r\n\r\n", "400"),
-        (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", ""),
+        (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "400"),
         (b"GET /../../etc/passwd HTTP/1.1\r\nConnection: close\r\n\r\n", "404"),
         (b"GET /%2e%2e/%2e%2e/etc/passwd HTTP/1.1\r\nConnection: close\r\n\r\n", "404"),
         (b"POST /metrics HTTP/1.1\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", "405"),
@@ -103,7 +103,7 @@ async fn invalid_requests_do_not_stop_the_listener() {
         // If the server rejects a head that is still being sent, the connection may be reset before the response is
         // read.
         let is_reset = answer.is_empty() && status == "431";
-        assert!(is_reset || answer.contains(status), "{status}: {answer}");
+        assert!(is_reset || answer.starts_with(&format!("HTTP/1.1 {status} ")), "{status}: {answer}");
     }
 
     assert!(get(address, "/metrics").await.ends_with("a_metric 1\n"));

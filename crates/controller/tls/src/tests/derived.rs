@@ -128,8 +128,24 @@ fn debug_output_holds_no_secret() {
         ClusterIdentity::server_name()
     );
     assert!(!text.contains("canary"), "{text}");
+}
 
-    for failure in [PeerTlsError::AnotherCa, PeerTlsError::Closed, PeerTlsError::NotTls] {
-        assert!(!format!("{failure} {failure:?}").contains("canary"));
+#[tokio::test]
+async fn handshake_errors_hold_no_secret() {
+    let (identity, other) = (derived(TOKEN, &scope()), derived("another canary", &scope()));
+
+    let (near, far) = duplex(PIPE_BYTES);
+    let (called, served) = tokio::join!(call(identity.connect(Channel::Raft, near)), serve(&other, far));
+
+    let (near, _) = duplex(PIPE_BYTES);
+    let closed = call(identity.connect(Channel::Raft, near)).await;
+
+    let (mut near, far) = duplex(PIPE_BYTES);
+    near.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+    let not_tls = serve(&identity, far).await;
+
+    for error in [called, served, closed, not_tls].map(Result::unwrap_err) {
+        let text = format!("{error} {error:?} {}", explain(&error));
+        assert!(!text.contains("canary"), "{text}");
     }
 }
