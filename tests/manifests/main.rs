@@ -36,7 +36,7 @@ fn main() -> ExitCode {
         eprintln!("The cases of the Helm chart will fail: {error:#}");
     }
     if let Err(error) = vault_scripts::gitops::terraform::tools() {
-        eprintln!("The case of the Terraform modules will fail: {error:#}");
+        eprintln!("The cases of the Terraform modules will fail: {error:#}");
     }
 
     testbed::enter();

@@ -65,6 +65,14 @@ pub(crate) fn tools() -> Result<String> {
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
+pub(crate) async fn use_tofu(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let tools = tools()?;
+    let mirror = format!("provider_installation {{\n  filesystem_mirror {{ path = \"{tools}/providers\" }}\n}}\n");
+    let mirror = file(bed, "tofurc", &mirror)?;
+    shell.one(&format!("PATH='{tools}':$PATH TF_CLI_CONFIG_FILE='{mirror}' TF_CLI_ARGS_apply=-auto-approve")).await?;
+    Ok(())
+}
+
 /// Omits what makes no difference: empty maps, and the comments and empty lines of policies.
 async fn read_objects(bed: &Testbed) -> Result<Vec<Value>> {
     let mut objects = Vec::new();
@@ -121,10 +129,8 @@ async fn keeps_the_ca(shell: &Shell) -> Result<()> {
 }
 
 pub(super) async fn same(bed: &Testbed) -> Result<()> {
-    let (tools, shell) = (tools()?, shell(bed).await?);
-    let mirror = format!("provider_installation {{\n  filesystem_mirror {{ path = \"{tools}/providers\" }}\n}}\n");
-    let mirror = file(bed, "tofurc", &mirror)?;
-    shell.one(&format!("PATH='{tools}':$PATH TF_CLI_CONFIG_FILE='{mirror}' TF_CLI_ARGS_apply=-auto-approve")).await?;
+    let shell = shell(bed).await?;
+    use_tofu(bed, &shell).await?;
 
     shell.all(&steps(PAGE, "terraform")?).await?;
     shell.one("vault secrets enable -path=secret kv-v2 && vault secrets enable -path=old kv && vault secrets enable database").await?;

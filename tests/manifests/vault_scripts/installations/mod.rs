@@ -3,6 +3,8 @@
 mod faults;
 mod objects;
 mod pipelines;
+mod recorded;
+mod recording;
 mod released;
 mod values;
 mod wrong_shell;
@@ -26,6 +28,9 @@ testbed::cases! {
     #[slow] ApiServer: the_usual_administrator_locks_out_and_uninstalls = faults::usual_administrator,
     #[pages(INSTALLATION, "docs/upgrading.md")]
     #[slow] ApiServer: an_installation_of_0_8_0_takes_each_new_script = released::takes_each_script,
+    #[pages(INSTALLATION)]
+    #[slow] ApiServer: a_recorded_installation_needs_no_change = recorded::scripts_change_nothing,
+    #[slow] ApiServer: a_recorded_terraform_state_plans_no_change = recorded::modules_plan_nothing,
     #[slow] ApiServer: install_writes_the_values_and_keeps_a_file = values::are_written,
     NoServer: lacking_values_are_found_in_each_style = values::lacking,
     NoServer: values_of_a_release_lose_only_their_images = values::without_images,

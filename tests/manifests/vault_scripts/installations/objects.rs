@@ -29,7 +29,7 @@ pub(super) fn changed(before: &Objects, after: &Objects) -> BTreeSet<String> {
     before.keys().chain(after.keys()).filter(|name| before.get(*name) != after.get(*name)).cloned().collect()
 }
 
-async fn in_vault(vault: &Vault) -> Result<Objects> {
+pub(super) async fn in_vault(vault: &Vault) -> Result<Objects> {
     let mut objects = Objects::new();
     let mut paths = Vec::new();
     let mut directories = vec!["sys/policies/acl".to_owned(), "identity/entity/id".to_owned()];

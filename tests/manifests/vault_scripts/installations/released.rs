@@ -102,7 +102,7 @@ async fn keeps_the_values(shell: &Shell) -> Result<()> {
     Ok(())
 }
 
-async fn pods_start(shell: &Shell, pods: &[[&str; 5]]) -> Result<()> {
+pub(super) async fn pods_start(shell: &Shell, pods: &[[&str; 5]]) -> Result<()> {
     for [namespace, label, account, directory, password] in pods {
         let command = format!(
             r#"kubectl -n {namespace} run web --image=busybox --restart=Never --labels=pod.boostport.com/{label} \
