@@ -12,6 +12,9 @@ vault:
     token: token
   # The CA certificate that verifies Vault: --set-file vault.caCert=ca.crt. If empty, the public CAs.
   caCert: ""
+  # `classical` turns off the post-quantum key exchange with Vault, for the controller, the pods and the watcher. Set it
+  # only behind a firewall that drops a long TLS hello: docs/vault.md.
+  keyExchange: post-quantum
   # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls.
   pkiMount: pki
 

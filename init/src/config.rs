@@ -5,14 +5,16 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crypto::KeyExchange;
 use jiff::SignedDuration;
 use rustls::pki_types::ServerName;
+use wire::proxies::Proxies;
 use wire::{Push, duration};
 use zeroize::Zeroizing;
 
 use crate::exit::ExitError;
 use crate::net::endpoint::{Endpoint, EndpointError};
-use crate::net::proxy::Proxies;
+use crate::net::proxy::Proxy;
 use crate::net::reload_url::ReloadUrl;
 use crate::variables::{Command, Get, flag, interval, invalid};
 
@@ -99,10 +101,12 @@ pub(crate) struct Config {
     pub(crate) identity_path: Option<String>,
     pub(crate) mode: Mode,
     pub(crate) timeout: SignedDuration,
-    /// VAULT_ADDR. Like the next three, it overrides the push.
+    /// VAULT_ADDR. Like the next four, it overrides the push.
     pub(crate) vault_addr: Option<Address>,
     /// VAULT_TLS_SERVER_NAME: the name that Vault's certificate must have.
     pub(crate) server_name: Option<String>,
+    /// VAULT_TLS_KEY_EXCHANGE.
+    pub(crate) key_exchange: Option<KeyExchange>,
     pub(crate) vault_cas: Option<VaultCas>,
     pub(crate) vault_namespace: Option<String>,
     /// BARE_TOKEN: also write the token alone.
@@ -152,18 +156,21 @@ impl Config {
             return Err(invalid("Invalid VAULT_TLS_SERVER_NAME: it is not a host name or an IP address."));
         }
 
+        let key_exchange = get(KeyExchange::VARIABLE).map(|name| name.parse::<KeyExchange>()).transpose();
+        let key_exchange = key_exchange.map_err(|why| invalid(format!("{why}.")))?;
+
         let login = match get("VAULT_ROLE_ID") {
             Some(role_id) => LoginMethod::AppRole(AppRole::read(get, role_id)?),
             None => LoginMethod::ServiceAccount(ServiceAccount::read(get, mode, vault_addr.clone())?),
         };
 
         let ca_text = get("VAULT_CACERT_BYTES").filter(|_| matches!(login, LoginMethod::ServiceAccount(_)));
-        let proxies = Proxies::read(&get);
+        let proxies = Proxies::read(get);
         if let Some(address) = &vault_addr
             && mode != Mode::WrappedSecretId
         {
             // Vault will certainly be called at this address, so an unusable proxy is reported now.
-            proxies.for_target(&address.endpoint).map_err(|why| invalid(format!("{why}.")))?;
+            Proxy::choose(&proxies, &address.endpoint).map_err(|why| invalid(format!("{why}.")))?;
         }
 
         Ok(Self {
@@ -175,6 +182,7 @@ impl Config {
             timeout,
             vault_addr,
             server_name,
+            key_exchange,
             vault_cas: get("VAULT_CACERT").map(VaultCas::File).or(ca_text.map(VaultCas::Text)),
             vault_namespace: get("VAULT_NAMESPACE"),
             bare_token: flag(get, "BARE_TOKEN", false)?,
@@ -198,6 +206,11 @@ impl Config {
         let is_same = pushed.is_ok_and(|pushed| pushed.same_server(&endpoint));
         let pushed_name = push.vault_server_name.as_ref().filter(|_| is_same);
         Ok((endpoint, self.server_name.as_ref().or(pushed_name).cloned()))
+    }
+
+    /// A pod that names Vault's address or its CA does not let the sender of a push weaken that connection.
+    pub(crate) fn pushed_key_exchange(&self, push: &Push) -> Option<String> {
+        push.vault_key_exchange.clone().filter(|_| self.vault_addr.is_none() && self.vault_cas.is_none())
     }
 
     /// Log lines about the environment variables that override a push.

@@ -15,6 +15,8 @@ pub enum Error {
     /// Vault answered, and retrying does not help.
     #[error("Vault cannot be used")]
     Vault(#[from] vault::FatalError),
+    #[error(transparent)]
+    KeyExchange(#[from] tls::crypto::InvalidKeyExchange),
     #[error("TLS cannot be used")]
     Tls(#[from] rustls::Error),
     #[error("metrics cannot be registered")]

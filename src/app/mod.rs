@@ -54,7 +54,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(updates);
 
-    let (vault_service, issuer) = vault::Service::new(options::vault(&config), metrics.clone())?;
+    let (vault_service, issuer) = vault::Service::new(options::vault(&config)?, metrics.clone())?;
     let namespaces = options::namespaces(&config.kubernetes.watch_namespace);
     let not_injected = NotInjectedPods { client: kube.clone(), watched: namespaces.clone() };
     let (feed, watch) = StandbyFeed::new(Feed::new(kube.clone(), namespaces), rules.clone());

@@ -7,6 +7,7 @@ use kubernetes::ca::CaWriter;
 use kubernetes::client::Client;
 use kubernetes::watch::NamespaceFilter;
 use tls::Scope;
+use tls::crypto::{InvalidKeyExchange, KeyExchange};
 
 /// Only certificates of this scope belong to peers.
 pub(crate) fn scope(config: &Config) -> Scope {
@@ -39,7 +40,7 @@ pub(crate) fn namespaces(watch: &WatchNamespace) -> NamespaceFilter {
 /// The usual environment variable for a bundle of public roots.
 const PUBLIC_ROOTS: &str = "SSL_CERT_FILE";
 
-pub(crate) fn vault(config: &Config) -> vault::Options {
+pub(crate) fn vault(config: &Config) -> Result<vault::Options, InvalidKeyExchange> {
     let vault = &config.vault;
     let login = match &vault.login {
         Login::Token(token) => {
@@ -53,7 +54,9 @@ pub(crate) fn vault(config: &Config) -> vault::Options {
         },
     };
 
-    vault::Options {
+    let key_exchange = std::env::var_os(KeyExchange::VARIABLE).unwrap_or_default().to_string_lossy().parse()?;
+
+    Ok(vault::Options {
         address: vault.addr.as_str().to_owned(),
         namespace: vault.namespace.clone(),
         approle_mount: vault.approle_mount.clone(),
@@ -65,8 +68,9 @@ pub(crate) fn vault(config: &Config) -> vault::Options {
             server_name: vault.tls.server_name.clone(),
             client: vault.tls.client.clone(),
             public_roots: std::env::var_os(PUBLIC_ROOTS).filter(|path| !path.is_empty()).map(Into::into),
+            key_exchange,
         },
-    }
+    })
 }
 
 /// Pods call only a controller that has a certificate.

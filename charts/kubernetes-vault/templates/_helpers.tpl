@@ -36,6 +36,11 @@ annotations:
 {{- if ne (toString (.Values.controller).enabled) "false" }}true{{ end -}}
 {{- end }}
 
+{{/* The value of VAULT_TLS_KEY_EXCHANGE, or empty for the default. */}}
+{{- define "kubernetes-vault.keyExchange" -}}
+{{- if eq (toString .Values.vault.keyExchange) "classical" }}classical{{ end -}}
+{{- end }}
+
 {{- define "kubernetes-vault.account" -}}
 {{- .Values.serviceAccount.name | default .Values.fullnameOverride -}}
 {{- end }}
@@ -215,6 +220,10 @@ env:
     valueFrom:
       fieldRef:
         fieldPath: {{ $field }}
+  {{- end }}
+  {{- with include "kubernetes-vault.keyExchange" . }}
+  - name: VAULT_TLS_KEY_EXCHANGE
+    value: {{ . }}
   {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}

@@ -109,6 +109,10 @@ The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values`
   "securityContext" ($values.securityContext | default dict)
   "unresolvedReferences" ($values.unresolvedReferences | default "warn") -}}
 {{- range $key, $value := .settings }}{{ $_ := set $settings $key $value }}{{ end -}}
+{{- with include "kubernetes-vault.keyExchange" .root -}}
+{{- /* First, because the last definition counts. */ -}}
+{{- $_ := set $settings "env" (prepend $settings.env (dict "name" "VAULT_TLS_KEY_EXCHANGE" "value" .)) -}}
+{{- end -}}
 {{- $files := list "injection/mutating.yaml" .login -}}
 {{- range $path, $_ := .root.Files.Glob "injection/mutating/[1-9]*.yaml" }}{{ $files = append $files $path }}{{ end -}}
 {{- include "kubernetes-vault.policy" (dict

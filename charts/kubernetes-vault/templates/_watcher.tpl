@@ -71,6 +71,7 @@ Helm's user may lack the permission to read namespaces, so only one whose Role i
 {{- $variables := dict
   "VAULT_ADDR" .Values.vault.addr
   "VAULT_NAMESPACE" (.Values.config.vault).namespace
+  "VAULT_TLS_KEY_EXCHANGE" (include "kubernetes-vault.keyExchange" .)
   "VAULT_CACERT_BYTES" (.Values.vault.caCert | replace "$" "$$") -}}
 {{- if include "kubernetes-vault.watcher.caConfigMap" . -}}
 {{- $_ := set $variables "VAULT_CACERT" "/var/run/secrets/vault-login/vault-ca.crt" -}}

@@ -1,19 +1,38 @@
-//! The TLS provider of all our programs, and their fallback for a firewall that drops a post-quantum hello.
+//! The TLS provider of all our programs, and the setting that chooses the key exchange with Vault.
 
 mod any_certificate;
-mod aws_lc;
-mod fallback;
-mod handshake;
-mod hello;
-#[cfg(feature = "http")]
-mod http;
+mod key_exchange;
 #[cfg(test)]
 mod tests;
 
+use rustls::client::{KeyShareSelection, KeyShareSelector};
+use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
+
 pub use self::any_certificate::AnyCertificate;
-pub use self::aws_lc::provider;
-pub use self::fallback::{Hellos, Warning, is_from_another_server};
-pub use self::handshake::{Handshake, KeyExchange};
-pub use self::hello::{ClientConfigs, Hello, OneKeyShare};
-#[cfg(feature = "http")]
-pub use self::http::HttpClient;
+#[cfg(feature = "reqwest")]
+pub use self::key_exchange::may_be_handshake;
+pub use self::key_exchange::{InvalidKeyExchange, KeyExchange, is_misrouted};
+
+/// The provider does not say why it refuses a private key.
+pub const REFUSED_KEY: &str = "it is malformed, too short, or of an unsupported type. Create a new key: RSA with 2048 to \
+                               8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519";
+
+/// X25519MLKEM768 comes first. The other groups have the order of rustls, which regards curves of 256 bits as weakened.
+pub fn provider() -> CryptoProvider {
+    CryptoProvider {
+        kx_groups: vec![kx_group::X25519MLKEM768, kx_group::SECP384R1, kx_group::X25519, kx_group::SECP256R1],
+        ..default_provider()
+    }
+}
+
+/// rustls would add a key share of P-384 to the hybrid one, which costs more than the whole hybrid exchange. Without it,
+/// a server that lacks the hybrid needs another round trip.
+#[derive(Debug)]
+pub struct OneKeyShare;
+
+impl KeyShareSelector for OneKeyShare {
+    fn select_key_shares(&self, remembered: Option<usize>, _: &[&'static dyn SupportedKxGroup]) -> KeyShareSelection {
+        KeyShareSelection::new().with(remembered.unwrap_or(0))
+    }
+}

@@ -6,8 +6,8 @@ mod no_verification;
 
 use std::sync::Arc;
 
-use crypto::{ClientConfigs, provider};
-use rustls::InconsistentKeys;
+use crypto::{KeyExchange, provider};
+use rustls::{ClientConfig, InconsistentKeys};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -26,22 +26,23 @@ pub(crate) enum Trust {
 }
 
 /// `identity` is the client certificate and its key as PEM, or empty.
-pub(crate) fn configs(trust: Trust, identity: &[u8]) -> Result<ClientConfigs, Cause> {
-    let provider = Arc::new(provider());
+pub(crate) fn config(trust: Trust, identity: &[u8], key_exchange: KeyExchange) -> Result<ClientConfig, Cause> {
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
         Trust::AnyServer => Arc::new(NoVerification),
-        Trust::System => Arc::new(rustls_platform_verifier::Verifier::new(Arc::clone(&provider))?),
+        Trust::System => Arc::new(rustls_platform_verifier::Verifier::new(Arc::new(provider()))?),
         Trust::Only(verifier) => Arc::new(verifier),
     };
 
     let certificate = if identity.is_empty() { None } else { Some(certified_key(identity)?) };
-    Ok(ClientConfigs::new(&provider, verifier, certificate)?)
+    Ok(key_exchange.client_config(verifier, certificate)?)
 }
 
 fn certified_key(pem: &[u8]) -> Result<CertifiedKey, Cause> {
     let key = PrivateKeyDer::from_pem_slice(pem).map_err(|_| "the client key is missing, encrypted, or not PEM")?;
     let chain = certificates(pem).map_err(|_| "the client certificate is missing, or not PEM")?;
-    let certified = CertifiedKey::new(chain, provider().key_provider.load_private_key(key)?);
+
+    let key = provider().key_provider.load_private_key(key);
+    let certified = CertifiedKey::new(chain, key.map_err(|_| format!("the client key: {}", crypto::REFUSED_KEY))?);
 
     // rustls cannot parse a certificate of version 1. That is not an error here, because the server verifies it.
     if certified.keys_match() == Err(InconsistentKeys::KeyMismatch.into()) {

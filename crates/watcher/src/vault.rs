@@ -81,7 +81,7 @@ impl<'a> Session<'a> {
             flags,
             settings,
             rate_limit: Rc::new(RateLimit::per_second(flags.vault_requests_per_second)),
-            vault: vault.for_watcher(USER_AGENT),
+            vault: vault.with_user_agent(USER_AGENT),
             token: None,
             login_at: now,
             check_at: now,
@@ -250,7 +250,7 @@ impl<'a> Session<'a> {
     }
 
     fn connect(&self, token: &[u8]) -> Result<Vault, Error> {
-        let mut vault = Vault::with_token(&self.settings, token)?.for_watcher(USER_AGENT);
+        let mut vault = Vault::with_token(&self.settings, token)?.with_user_agent(USER_AGENT);
 
         vault.rate_limit = Some(Rc::clone(&self.rate_limit));
         Ok(vault)

@@ -9,7 +9,8 @@ use crate::answer::{self, TokenFault};
 use crate::gojson::{self, Value};
 use crate::limits::ATTEMPT_BYTES_MAX;
 use crate::report::Report;
-use crate::{NoProxy, Push, base64, duration, encode_cas, proof, words};
+use crate::no_proxy::NoProxy;
+use crate::{Push, base64, duration, encode_cas, proof, words};
 
 #[test]
 fn push() {

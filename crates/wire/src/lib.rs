@@ -1,7 +1,7 @@
 //! The protocol between the controller and the init container, and the rules that both apply.
 //!
-//! It has the push message ([`Push`]), its answers ([`answer`]) and limits ([`limits`]); the parsers for durations
-//! ([`duration`]) and NO_PROXY ([`NoProxy`]); the verification of Vault's certificate ([`verifier`]) and messages
+//! It has the push message ([`Push`]), its answers ([`answer`]) and limits ([`limits`]); the parser for durations
+//! ([`duration`]); the choice of [`proxies`]; the verification of Vault's certificate ([`verifier`]) and messages
 //! about Vault ([`words`]).
 //! [`proof`] says how both sides authenticate, and [`report`] what `keep` tells the controller.
 //!
@@ -20,6 +20,7 @@ pub mod limits;
 mod message;
 mod no_proxy;
 pub mod proof;
+pub mod proxies;
 pub mod refused_value;
 pub mod report;
 #[cfg(feature = "verifier")]
@@ -30,4 +31,3 @@ pub mod words;
 pub use self::answer::{attempt_body, parse_attempt};
 pub use self::base64::encode as base64_encode;
 pub use self::message::{DecodeError, Push, encode_cas};
-pub use self::no_proxy::NoProxy;

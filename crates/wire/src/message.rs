@@ -40,6 +40,8 @@ pub struct Push {
     pub namespace: Option<String>,
     /// `vaultServerName`: the name in Vault's certificate, if it is not the host of `vaultAddr`.
     pub vault_server_name: Option<String>,
+    /// `vaultKeyExchange`: the controller's `VAULT_TLS_KEY_EXCHANGE`, unless it is the default.
+    pub vault_key_exchange: Option<String>,
     /// `vaultIndex`: the `X-Vault-Index` of the answer that created the wrapping token, if Vault sent one. A node
     /// that has not replicated that write then reports this, and does not call the token unknown.
     pub vault_index: Option<String>,
@@ -99,6 +101,7 @@ impl Push {
             ("podUID", &self.pod_uid),
             ("namespace", &self.namespace),
             ("vaultServerName", &self.vault_server_name),
+            ("vaultKeyExchange", &self.vault_key_exchange),
             ("vaultIndex", &self.vault_index),
         ];
 
@@ -155,6 +158,7 @@ impl Push {
             pod_uid: raw.pod_uid,
             namespace: raw.namespace,
             vault_server_name: raw.vault_server_name,
+            vault_key_exchange: raw.vault_key_exchange,
             vault_index: raw.vault_index,
             verify_token: raw.verify_token,
         })
@@ -191,6 +195,7 @@ struct Raw {
     pod_uid: Option<String>,
     namespace: Option<String>,
     vault_server_name: Option<String>,
+    vault_key_exchange: Option<String>,
     vault_index: Option<String>,
     verify_token: bool,
 }
@@ -224,6 +229,7 @@ impl<'de> Visitor<'de> for RawVisitor {
                 "poduid" => &mut raw.pod_uid,
                 "namespace" => &mut raw.namespace,
                 "vaultservername" => &mut raw.vault_server_name,
+                "vaultkeyexchange" => &mut raw.vault_key_exchange,
                 "vaultindex" => &mut raw.vault_index,
                 "token" => {
                     if let Some(text) = map.next_value::<Option<String>>()? {

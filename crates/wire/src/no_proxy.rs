@@ -1,13 +1,12 @@
 //! NO_PROXY in Go's syntax: the servers that are reached without a proxy.
 //!
-//! The controller and the init container share it, so that both reach Vault the same way. The matcher of `reqwest`
-//! differs from Go: it ignores ports, and `.svc` matches `svc` itself.
+//! The matcher of `reqwest` differs from Go: it ignores ports, and `.svc` matches `svc` itself.
 
 use std::net::IpAddr;
 
 /// The parsed value of NO_PROXY.
 #[derive(Clone, Debug, Default)]
-pub struct NoProxy(Vec<Exception>);
+pub(crate) struct NoProxy(Vec<Exception>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Exception {
@@ -27,14 +26,12 @@ enum Exception {
 
 impl NoProxy {
     /// Parses the value. Invalid entries are ignored.
-    #[must_use]
-    pub fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         Self(text.split(',').filter_map(Exception::parse).collect())
     }
 
     /// Whether `host` is reached at `port` without a proxy. An IPv6 address has no brackets.
-    #[must_use]
-    pub fn covers(&self, host: &str, port: u16) -> bool {
+    pub(crate) fn covers(&self, host: &str, port: u16) -> bool {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         let address = host.parse::<IpAddr>().ok();
         // As in Go, local addresses never use a proxy.

@@ -26,7 +26,7 @@ pub const NOT_THE_LEADER: u16 = 421;
 pub const IDENTITY_PATH: &str = "/var/run/secrets/kubernetes-vault";
 
 /// The key of the CA ConfigMap, and so the file in [`IDENTITY_PATH`], that names the Vault of the pod: a JSON object with
-/// `addr`, and optionally `caCert`, `serverName` and `namespace`.
+/// `addr`, and optionally `caCert`, `serverName`, `keyExchange` and `namespace`.
 pub const VAULT_FILE: &str = "vault.json";
 
 const SCHEME: &str = "kubernetes-vault://";

@@ -1,6 +1,6 @@
 //! Verifies Vault's certificate, for the controller and the init container.
 //!
-//! It accepts what Go accepts, so that certificates of existing installations keep working. webpki alone rejects two
+//! It accepts what Go accepts, apart from short RSA keys, so that certificates of existing installations keep working. webpki alone rejects two
 //! of them: a wildcard directly below a top-level domain (`*.vault`, as in HashiCorp's Kubernetes tutorial), and a
 //! server certificate that is itself in the CA bundle.
 //!
@@ -17,6 +17,11 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+
+use self::extensions::RsaKey;
+
+/// aws-lc-rs refuses shorter keys. Go accepts them.
+const RSA_BITS_MIN: usize = 2048;
 
 /// Parses the certificates in a PEM text, at least one.
 ///
@@ -104,6 +109,11 @@ impl ServerCertVerifier for Verifier {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if has_wildcard(end_entity, name) => Ok(ServerCertVerified::assertion()),
+            Err(error) => {
+                let issuers = intermediates.iter().chain(&self.named);
+                let chain = || std::iter::once(end_entity).chain(intermediates);
+                Err(name_short_key(error, issuers.filter(|ca| chain().any(|one| extensions::has_issued(ca, one)))))
+            }
             verdict => verdict,
         }
     }
@@ -114,7 +124,8 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, certificate, signed)
+        let verdict = self.chains.verify_tls12_signature(message, certificate, signed);
+        verdict.map_err(|error| name_short_key(error, [certificate]))
     }
 
     fn verify_tls13_signature(
@@ -123,12 +134,26 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, certificate, signed)
+        let verdict = self.chains.verify_tls13_signature(message, certificate, signed);
+        verdict.map_err(|error| name_short_key(error, [certificate]))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.chains.supported_verify_schemes()
     }
+}
+
+/// webpki reports each signature of a short RSA key as bad, which would suggest a wrong CA.
+fn name_short_key<'a>(error: Error, signers: impl IntoIterator<Item = &'a CertificateDer<'a>>) -> Error {
+    if error != CertificateError::BadSignature.into() {
+        return error;
+    }
+
+    let short = signers.into_iter().filter_map(|signer| extensions::rsa_key(signer)).find(|key| key.bits < RSA_BITS_MIN);
+    let Some(RsaKey { subject, bits }) = short else { return error };
+    Error::General(format!(
+        "the certificate {subject:?} has an RSA key of {bits} bits: replace it with one of at least {RSA_BITS_MIN}"
+    ))
 }
 
 /// Whether only the issuer was rejected. webpki checks the certificate's dates first.

@@ -47,7 +47,7 @@ async fn run() -> Result<()> {
     // Installed first, so that the pod ends at once if it is deleted during a request to Vault.
     let mut terminated = signal(SignalKind::terminate())?;
     let mut interrupted = signal(SignalKind::interrupt())?;
-    let (mut vault, renewable) = tokio::select! {
+    let (vault, renewable) = tokio::select! {
         result = show(&settings) => result?,
         _ = terminated.recv() => return Ok(()),
         _ = interrupted.recv() => return Ok(()),
@@ -75,12 +75,11 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
     }
 
     let bundle = credentials::bundle(&settings.credentials_path)?;
-    let mut vault = Vault::new(credentials.vault_address(), settings.namespace.as_deref(), bundle.as_deref())
+    let mut vault = Vault::new(credentials.vault_address(), settings.namespace.as_deref(), bundle.as_deref(), settings.key_exchange)
         .with_context(|| match bundle {
             Some(_) => format!("cannot create a Vault client with {CA_BUNDLE}"),
             None => "cannot create a Vault client".to_owned(),
         })?;
-    vault.choose_tls_hello().await?;
 
     let renewable = match &credentials {
         Credentials::Token(file) => {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
+use crypto::KeyExchange;
 
 const CREDENTIALS_PATH: &str = "/var/run/secrets/boostport.com";
 const SECRET_PATH: &str = "secret/data/sample";
@@ -19,6 +20,7 @@ pub(crate) struct Settings {
     /// `APPROLE_MOUNT`: the mount of AppRole, without `auth/`.
     pub(crate) approle_mount: String,
     pub(crate) namespace: Option<String>,
+    pub(crate) key_exchange: KeyExchange,
     /// `EXIT_AFTER_SHOW`: exits at once, without waiting for SIGTERM.
     pub(crate) exit_after_show: bool,
 }
@@ -40,6 +42,7 @@ impl Settings {
             secret_path: secret_path.trim_matches('/').to_owned(),
             approle_mount: approle_mount.trim_matches('/').to_owned(),
             namespace: get("VAULT_NAMESPACE"),
+            key_exchange: get(KeyExchange::VARIABLE).unwrap_or_default().parse()?,
             exit_after_show: is_true("EXIT_AFTER_SHOW").unwrap_or(false),
         })
     }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, anyhow, ensure};
-use crypto::{ClientConfigs, HttpClient};
+use crypto::KeyExchange;
 use reqwest::StatusCode;
 use reqwest::header::HeaderValue;
 use reqwest::redirect::Policy;
 use rustify::errors::ClientError as HttpError;
-use rustls::RootCertStore;
+use rustls::{ClientConfig, RootCertStore};
 use rustls::client::WebPkiServerVerifier;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -28,12 +28,14 @@ use vaultrs::{kv1, kv2};
 
 use crate::secret::Secret;
 
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
 
 pub(crate) struct Vault {
     client: VaultClient,
-    with_fallback: HttpClient,
+    /// Names the setting for the key exchange, if it may help.
+    handshake_hint: &'static str,
 }
 
 #[derive(Deserialize)]
@@ -43,22 +45,24 @@ struct SecretId {
 
 impl Vault {
     /// A client for the Vault at `address`. Only `bundle` verifies Vault, or the public roots if there is none.
-    pub(crate) fn new(address: &str, namespace: Option<&str>, bundle: Option<&[u8]>) -> Result<Self> {
+    pub(crate) fn new(address: &str, namespace: Option<&str>, bundle: Option<&[u8]>, key_exchange: KeyExchange) -> Result<Self> {
         let url = Url::parse(address).with_context(|| format!("{address} is not a URL"))?;
 
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
         let is_loopback = host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
 
         // `VaultClient::new` would also trust the system's roots, and follow redirects.
-        let builder = || {
-            let builder = reqwest::Client::builder().redirect(Policy::none()).timeout(REQUEST_LIMIT);
-            let builder = builder.user_agent(concat!("kubernetes-vault-sample-app/", env!("CARGO_PKG_VERSION")));
-
-            // reqwest would send the token for an agent on loopback to HTTP_PROXY.
-            if is_loopback { builder.no_proxy() } else { builder }
-        };
-        let with_fallback = HttpClient::new(&url.origin().ascii_serialization(), builder, &tls(bundle)?)
-            .context("cannot set up the HTTP client")?;
+        let mut builder = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls(bundle, key_exchange)?)
+            .redirect(Policy::none())
+            .connect_timeout(CONNECT_LIMIT)
+            .timeout(REQUEST_LIMIT)
+            .user_agent(concat!("kubernetes-vault-sample-app/", env!("CARGO_PKG_VERSION")));
+        // reqwest would send the token for an agent on loopback to HTTP_PROXY.
+        if is_loopback {
+            builder = builder.no_proxy();
+        }
+        let http = builder.build().context("cannot set up the HTTP client")?;
 
         let settings = VaultClientSettingsBuilder::default().address(&url).token("").build()?;
         let middle = EndpointMiddleware {
@@ -68,23 +72,9 @@ impl Vault {
             wrap: None,
             namespace: namespace.map(|name| header("the namespace", name)).transpose()?,
         };
-        let http =
-            rustify::clients::reqwest::Client::new(&url[..Position::BeforePath], with_fallback.current().clone());
-        Ok(Self { client: VaultClient { http, middle, settings }, with_fallback })
-    }
-
-    /// Some firewalls drop a post-quantum TLS hello. vaultrs cannot repeat a request with another hello, so a request
-    /// without a token finds the one that works.
-    pub(crate) async fn choose_tls_hello(&mut self) -> Result<()> {
-        if !self.client.http.base.starts_with("https:") {
-            return Ok(());
-        }
-
-        let health = format!("{}{}/sys/health", self.client.http.base, self.client.middle.version);
-        self.with_fallback.send(|http| http.head(&health)).await.context("Vault cannot be reached")?;
-
-        self.client.http.http = self.with_fallback.current().clone();
-        Ok(())
+        let http = rustify::clients::reqwest::Client::new(&url[..Position::BeforePath], http);
+        let handshake_hint = key_exchange.hint(url.scheme() == "https");
+        Ok(Self { client: VaultClient { http, middle, settings }, handshake_hint })
     }
 
     /// Sends this token with all further requests.
@@ -100,7 +90,7 @@ impl Vault {
 
         let created = wrapping::lookup(&self.client, wrapping.expose())
             .await
-            .map_err(explain)
+            .map_err(|error| explain(error, self.handshake_hint))
             .context("the wrapping token cannot be looked up; it is valid for one use, and only within its TTL")?;
         ensure!(
             is_creation_path(&created.creation_path, mount, self.client.middle.namespace.as_deref()),
@@ -110,7 +100,7 @@ impl Vault {
         );
 
         let found: SecretId =
-            wrapping::unwrap(&self.client, None).await.map_err(explain).context("the secret_id cannot be unwrapped")?;
+            wrapping::unwrap(&self.client, None).await.map_err(|error| explain(error, self.handshake_hint)).context("the secret_id cannot be unwrapped")?;
         Ok(found.secret_id)
     }
 
@@ -118,7 +108,7 @@ impl Vault {
     pub(crate) async fn log_in(&mut self, mount: &str, role_id: &str, secret_id: &Secret) -> Result<AuthInfo> {
         self.client.set_token("");
 
-        let login = approle::login(&self.client, mount, role_id, secret_id.expose()).await.map_err(explain);
+        let login = approle::login(&self.client, mount, role_id, secret_id.expose()).await.map_err(|error| explain(error, self.handshake_hint));
         let login = login.with_context(|| {
             format!(
                 "cannot log in at auth/{mount}/login; a secret_id is valid for one use unless its role says otherwise"
@@ -137,12 +127,12 @@ impl Vault {
             kv1::get(&self.client, mount, name).await
         };
         secret
-            .map_err(explain)
+            .map_err(|error| explain(error, self.handshake_hint))
             .with_context(|| format!("cannot read {path}; does the AppRole's policy allow it, and does it exist?"))
     }
 
     /// Renews the token at once, because the file does not tell how old it is, and then at half of each lease.
-    pub(crate) async fn keep_token(&mut self) -> Infallible {
+    pub(crate) async fn keep_token(&self) -> Infallible {
         loop {
             let pause = match self.renew().await {
                 Ok(renewed) => Duration::from_secs((renewed.lease_duration / 2).max(1)),
@@ -155,9 +145,8 @@ impl Vault {
         }
     }
 
-    async fn renew(&mut self) -> Result<AuthInfo> {
-        self.choose_tls_hello().await?;
-        self.client.renew(None).await.map_err(explain)
+    async fn renew(&self) -> Result<AuthInfo> {
+        self.client.renew(None).await.map_err(|error| explain(error, self.handshake_hint))
     }
 }
 
@@ -168,7 +157,7 @@ fn header(name: &str, value: &str) -> Result<String> {
 }
 
 /// Adds the status and Vault's own words, which the text of vaultrs's error lacks, and omits quoted responses.
-fn explain(error: ClientError) -> Error {
+fn explain(error: ClientError, handshake_hint: &str) -> Error {
     let refused = |code: u16, errors: &[String]| {
         let status = StatusCode::from_u16(code).map_or_else(|_| code.to_string(), |status| status.to_string());
         anyhow!("Vault answers {status}{}", describe(errors))
@@ -177,7 +166,15 @@ fn explain(error: ClientError) -> Error {
     match error {
         ClientError::APIError { code, errors } => refused(code, &errors),
         ClientError::RestClientError { source } => match source {
+            HttpError::ServerResponseError { code, content }
+                if crypto::is_misrouted(code, content.as_deref().unwrap_or_default().as_bytes()) =>
+            {
+                anyhow!("a proxy answers {code}, and not Vault{handshake_hint}")
+            }
             HttpError::ServerResponseError { code, .. } => refused(code, &[]),
+            HttpError::RequestError { source, .. } if source.downcast_ref().is_some_and(crypto::may_be_handshake) => {
+                source.context(format!("Vault cannot be reached{handshake_hint}"))
+            }
             HttpError::RequestError { source, .. } => source.context("Vault cannot be reached"),
             HttpError::ResponseError { source } => source.context("Vault's response is incomplete"),
             // Without the parser's error, which could quote a value.
@@ -208,7 +205,7 @@ fn is_creation_path(path: &str, mount: &str, namespace: Option<&str>) -> bool {
         .is_some_and(|role| !matches!(role, "" | "." | "..") && !role.contains('/'))
 }
 
-fn tls(bundle: Option<&[u8]>) -> Result<ClientConfigs> {
+fn tls(bundle: Option<&[u8]>, key_exchange: KeyExchange) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     match bundle {
         None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
@@ -222,8 +219,8 @@ fn tls(bundle: Option<&[u8]>) -> Result<ClientConfigs> {
     }
 
     let provider = Arc::new(crypto::provider());
-    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build()?;
-    ClientConfigs::new(&provider, verifier, None).context("TLS cannot be set up")
+    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build()?;
+    key_exchange.client_config(verifier, None).context("TLS cannot be set up")
 }
 
 #[cfg(test)]
@@ -274,7 +271,7 @@ mod tests {
 
     async fn read(response: &'static str, path: &str) -> (Result<Map<String, Value>>, String) {
         let (address, request) = server(response);
-        let mut vault = Vault::new(&address, Some("team"), None).unwrap();
+        let mut vault = Vault::new(&address, Some("team"), None, KeyExchange::default()).unwrap();
         vault.use_token(&Secret::from("hvs.canary".to_owned())).unwrap();
         (vault.read(path).await, request.join().unwrap())
     }
@@ -319,10 +316,10 @@ mod tests {
 
     #[test]
     fn values_that_no_header_can_hold_are_errors() {
-        let mut vault = Vault::new("http://vault:8200", None, None).unwrap();
+        let mut vault = Vault::new("http://vault:8200", None, None, KeyExchange::default()).unwrap();
         assert!(vault.use_token(&Secret::from("hvs.\n".to_owned())).is_err());
-        assert!(Vault::new("http://vault:8200", Some("a\nb"), None).is_err());
-        assert!(Vault::new("vault", None, None).is_err());
+        assert!(Vault::new("http://vault:8200", Some("a\nb"), None, KeyExchange::default()).is_err());
+        assert!(Vault::new("vault", None, None, KeyExchange::default()).is_err());
     }
 
     #[test]
@@ -336,8 +333,8 @@ mod tests {
 
     #[test]
     fn bundle_without_certificate_is_rejected() {
-        assert!(tls(Some(b"")).is_err());
-        assert!(tls(Some(b"-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n")).is_err());
-        assert!(tls(None).is_ok());
+        assert!(tls(Some(b""), KeyExchange::default()).is_err());
+        assert!(tls(Some(b"-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n"), KeyExchange::default()).is_err());
+        assert!(tls(None, KeyExchange::default()).is_ok());
     }
 }

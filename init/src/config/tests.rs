@@ -99,6 +99,7 @@ fn invalid_variables_are_named() {
     assert!(error(&[ROLE, ("VAULT_CACERT", "/nonexistent")]).contains("VAULT_CACERT"));
     assert!(error(&[ROLE, ("VAULT_CACERT", "/proc/self/status")]).contains("no PEM certificate"));
     assert!(error(&[ROLE, ("VAULT_TLS_SERVER_NAME", "a b")]).contains("VAULT_TLS_SERVER_NAME"));
+    assert!(error(&[ROLE, ("VAULT_TLS_KEY_EXCHANGE", "classic")]).contains("VAULT_TLS_KEY_EXCHANGE must be"));
 }
 
 #[test]
@@ -118,6 +119,18 @@ fn proxy_for_vault_addr_is_checked_at_startup() {
     assert!(error(&[ROLE, socks, https]).starts_with("Invalid HTTPS_PROXY: SOCKS"));
     let not_asked = [ROLE, socks, https, ("RETRIEVE_TOKEN", "false"), ("UNWRAP_SECRET", "false")];
     assert!(read(&not_asked).is_ok(), "Vault is never asked");
+}
+
+#[test]
+fn pod_that_names_vault_ignores_the_pushed_key_exchange() {
+    let body = br#"{"token":"t","creationTime":"2026-11-23T13:57:34Z","vaultAddr":"https://vault",
+        "vaultKeyExchange":"classical"}"#;
+    let push = Push::decode(body).ok().unwrap();
+    let pushed = |env: &[(&str, &str)]| read(&[&[ROLE], env].concat()).ok().unwrap().pushed_key_exchange(&push);
+
+    assert_eq!(pushed(&[]).as_deref(), Some("classical"));
+    assert_eq!(pushed(&[("VAULT_ADDR", "https://vault")]), None);
+    assert_eq!(pushed(&[("VAULT_CACERT", "/ca.crt")]), None);
 }
 
 #[test]

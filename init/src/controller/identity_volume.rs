@@ -31,6 +31,7 @@ pub(crate) struct NamedVault {
     pub(crate) addr: String,
     pub(crate) ca_cert: Option<String>,
     pub(crate) server_name: Option<String>,
+    pub(crate) key_exchange: Option<String>,
     pub(crate) namespace: Option<String>,
 }
 

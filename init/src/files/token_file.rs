@@ -62,12 +62,12 @@ pub(crate) fn write(
     options: &VaultOptions,
     bare: bool,
 ) -> Result<(), ExitError> {
-    if options.namespace.is_none() && options.server_name.is_none() {
+    let fields = [("namespace", &options.namespace), ("serverName", &options.server_name), ("keyExchange", &options.key_exchange)];
+    if fields.iter().all(|(_, value)| value.is_none()) {
         directory.remove(VAULT_OPTIONS)?;
     } else {
-        let namespace = options.namespace.as_deref().map_or(Value::Null, Value::String);
-        let server_name = options.server_name.as_deref().map_or(Value::Null, Value::String);
-        directory.write(VAULT_OPTIONS, &gojson::object(&[("namespace", namespace), ("serverName", server_name)]))?;
+        let fields = fields.map(|(key, value)| (key, value.as_deref().map_or(Value::Null, Value::String)));
+        directory.write(VAULT_OPTIONS, &gojson::object(&fields))?;
     }
 
     write_uses(directory, login, 0)?;

@@ -1,9 +1,10 @@
 //! Fuzz targets for the addresses of Vault and of proxies.
 
 use hyper::header::HeaderValue;
+use wire::proxies::Proxies;
 
 use super::endpoint::Endpoint;
-use super::proxy::Proxies;
+use super::proxy::Proxy;
 
 #[test]
 fn vault_address() {
@@ -21,8 +22,8 @@ fn vault_address() {
 fn proxy_address() {
     let vault = Endpoint::parse("https://vault").unwrap();
     fuzzing::text(&["http://us%65r:p%40ss@proxy:3128/", "user:12@34@[fd00::1]:80", "https://proxy"], |text| {
-        let proxies = Proxies::read(&|name| (name == "HTTPS_PROXY").then(|| text.to_owned()));
-        let proxy = proxies.for_target(&vault).ok()?.unwrap();
+        let proxies = Proxies::read(|name| (name == "HTTPS_PROXY").then(|| text.to_owned()));
+        let proxy = Proxy::choose(&proxies, &vault).ok()?.unwrap();
         assert_eq!(proxy.authorization.is_some(), text.contains('@'));
 
         if let Some((_, after_password)) = text.rsplit_once('@') {

@@ -6,15 +6,17 @@
 mod connect;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crypto::{ClientConfigs, Hello, Hellos, is_from_another_server};
+use crypto::OneKeyShare;
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Method, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -22,7 +24,6 @@ use wire::addresses::FailedAddresses;
 use wire::words;
 use zeroize::Zeroizing;
 
-use self::connect::on_success;
 use super::body;
 use super::endpoint::Endpoint;
 use super::proxy::Proxy;
@@ -86,6 +87,8 @@ impl From<&str> for Problem {
 pub(crate) enum Error {
     /// No connection: the request was not sent.
     Connect(Problem),
+    /// The TLS handshake failed: the request was not sent.
+    Handshake(Problem),
     /// The server's certificate was rejected: the request was not sent, and a retry would fail, too.
     Certificate(Problem),
     /// The connection broke after the request was sent: Vault may have processed it.
@@ -104,7 +107,6 @@ pub(crate) struct Reply {
     pub(crate) body: Zeroizing<Vec<u8>>,
 }
 
-#[derive(Clone)]
 pub(crate) struct RequestParts<'a> {
     pub(crate) method: Method,
     pub(crate) path: &'a str,
@@ -122,16 +124,14 @@ type Sender = SendRequest<Full<Bytes>>;
 struct Connection {
     sender: Sender,
     address: IpAddr,
-    /// That of its TLS handshake, until its first request.
-    hello: Option<Hello>,
 }
 
 pub(crate) struct Client {
     endpoint: Endpoint,
     /// The name in the server's certificate, if it is not the endpoint's host.
     server_name: Option<String>,
-    tls: Option<ClientConfigs>,
-    proxy: Option<(Proxy, Option<ClientConfigs>)>,
+    tls: Option<Arc<ClientConfig>>,
+    proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
     connection: Option<Connection>,
     /// A connection that is opened before its first request. The set cancels its task when it is dropped.
     opening: JoinSet<Option<Connection>>,
@@ -142,8 +142,8 @@ impl Client {
     pub(crate) fn new(
         endpoint: Endpoint,
         server_name: Option<String>,
-        tls: Option<ClientConfigs>,
-        proxy: Option<(Proxy, Option<ClientConfigs>)>,
+        tls: Option<Arc<ClientConfig>>,
+        proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
     ) -> Self {
         Self { endpoint, server_name, tls, proxy, connection: None, opening: JoinSet::new() }
     }
@@ -154,7 +154,12 @@ impl Client {
 
     /// Like [`Client::another`], but it starts to connect now.
     pub(crate) fn another_opening(&self) -> Self {
-        let client = Self { tls: self.tls.as_ref().map(ClientConfigs::with_one_key_share), ..self.another() };
+        // Nothing waits for this connection yet, so it may need another round trip.
+        let mut client = self.another();
+        if let Some(tls) = &mut client.tls {
+            Arc::make_mut(tls).kx_selector = &OneKeyShare;
+        }
+
         let mut opening = JoinSet::new();
         opening.spawn(async move { client.open(Instant::now() + OPEN_EARLY_MAX).await.ok() });
         Self { opening, ..self.another() }
@@ -176,41 +181,10 @@ impl Client {
         self.open(deadline).await.map(drop)
     }
 
-    /// Sends one request. Repeats it only if the hybrid TLS hello has led to another server than Vault.
+    /// Sends one request, and never repeats it.
     pub(crate) async fn send(&mut self, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
         let mut connection = self.connected(deadline).await?;
-        if connection.hello.take() != Some(Hello::Hybrid) || !self.endpoint.https {
-            return self.send_on(connection, parts, deadline).await;
-        }
 
-        let server = self.endpoint.to_string();
-        let mut hellos = Hellos::for_address(&server);
-
-        let reply = self.send_on(connection, parts.clone(), deadline).await?;
-        if !is_misrouted(&reply) {
-            on_success(&mut hellos, Hello::Hybrid);
-            return Ok(reply);
-        }
-
-        self.connection = None;
-        hellos.on_another_server(reply.status.as_u16());
-        let connection = self.open_with(&mut hellos, deadline).await?;
-
-        let reply = self.send_on(connection, parts, deadline).await?;
-        if is_misrouted(&reply) {
-            self.connection = None;
-        } else {
-            on_success(&mut hellos, Hello::Classical);
-        }
-        Ok(reply)
-    }
-
-    async fn send_on(
-        &mut self,
-        mut connection: Connection,
-        parts: RequestParts<'_>,
-        deadline: Instant,
-    ) -> Result<Reply, Error> {
         let reply = self.exchange(&mut connection.sender, parts, deadline).await;
         match reply {
             Ok(_) => self.connection = Some(connection),
@@ -302,10 +276,6 @@ impl Client {
 
         self.open(deadline).await
     }
-}
-
-fn is_misrouted(reply: &Reply) -> bool {
-    is_from_another_server(reply.status.as_u16(), reply.body.starts_with(b"{"))
 }
 
 fn asks_for_certificate(error: &(dyn std::error::Error + 'static)) -> bool {

@@ -4,7 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crypto::{ClientConfigs, provider};
+use crypto::{KeyExchange, provider};
+use rustls::ClientConfig;
 use wire::verifier::{Verifier, certificates};
 
 /// The causes are texts, because `wire` returns them as such.
@@ -20,10 +21,10 @@ pub(crate) enum TrustError {
     Provider(String),
 }
 
-/// Client configurations that trust only `bundle`, or the public roots if there is none.
+/// A client configuration that trusts only `bundle`, or the public roots if there is none.
 ///
 /// `public_roots`: the file in SSL_CERT_FILE, which replaces the built-in public roots.
-pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>) -> Result<ClientConfigs, TrustError> {
+pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>, key_exchange: KeyExchange) -> Result<Arc<ClientConfig>, TrustError> {
     let provider = Arc::new(provider());
     let trusting = |pem: &[u8]| Verifier::with_roots(certificates(pem)?, Arc::clone(&provider));
     let verifier = match (bundle, public_roots) {
@@ -34,7 +35,8 @@ pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>) -> Resu
         }
         (None, None) => Verifier::with_public_roots(Arc::clone(&provider)).map_err(TrustError::Provider)?,
     };
-    ClientConfigs::new(&provider, Arc::new(verifier), None).map_err(|e| TrustError::Provider(e.to_string()))
+
+    key_exchange.client_config(Arc::new(verifier), None).map(Arc::new).map_err(|e| TrustError::Provider(e.to_string()))
 }
 
 #[cfg(test)]
@@ -43,6 +45,8 @@ mod tests {
 
     #[test]
     fn bundle_without_certificate_is_rejected() {
+        let client = |bundle: Option<&[u8]>, public_roots: Option<&Path>| client(bundle, public_roots, KeyExchange::default());
+
         assert!(client(Some(b"nothing"), None).is_err());
         assert!(client(Some(b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), None).is_err());
         assert!(client(None, Some(Path::new("/nonexistent"))).unwrap_err().to_string().contains("SSL_CERT_FILE"));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crypto::{InvalidKeyExchange, KeyExchange};
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use jiff::Timestamp;
@@ -16,7 +17,7 @@ use super::retry::{self, CONNECTIONS_PER_TRY, GracePeriod, Retries};
 use crate::config::Config;
 use crate::net::endpoint::Endpoint;
 use crate::net::http_client::{CONNECT_REMEDY, Client, Error, Problem, Reply, RequestParts};
-use crate::net::proxy::ProxyError;
+use crate::net::proxy::{Proxy, ProxyError};
 use crate::net::tls::{self, TrustError};
 
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +26,8 @@ pub(crate) enum SetupError {
     Trust(#[from] TrustError),
     #[error(transparent)]
     Proxy(#[from] ProxyError),
+    #[error("the controller has sent an unknown key exchange: {0}")]
+    KeyExchange(#[from] InvalidKeyExchange),
     #[error("the namespace cannot be sent as a header")]
     Namespace,
 }
@@ -54,11 +57,15 @@ pub(super) struct Data<T> {
 pub(crate) struct VaultOptions {
     pub(crate) namespace: Option<String>,
     pub(crate) server_name: Option<String>,
+    /// The controller's choice. VAULT_TLS_KEY_EXCHANGE overrides it.
+    pub(crate) key_exchange: Option<String>,
 }
 
 pub(crate) struct Vault {
     pub(super) client: Client,
     spares: Vec<Client>,
+    /// Names the setting for the key exchange, if it may help.
+    handshake_hint: &'static str,
     namespace: Option<HeaderValue>,
     /// The latest write that a node must have replicated.
     index: Option<HeaderValue>,
@@ -113,11 +120,16 @@ impl Vault {
         options: &VaultOptions,
         index: Option<&str>,
     ) -> Result<Self, SetupError> {
+        let key_exchange = match config.key_exchange {
+            Some(own) => own,
+            None => options.key_exchange.as_deref().unwrap_or_default().parse()?,
+        };
+
         let public = config.public_roots.as_deref();
-        let tls = if endpoint.https { Some(tls::client(bundle, public)?) } else { None };
-        let proxy = match config.proxies.for_target(&endpoint)? {
+        let tls = if endpoint.https { Some(tls::client(bundle, public, key_exchange)?) } else { None };
+        let proxy = match Proxy::choose(&config.proxies, &endpoint)? {
             // The CA bundle is only for Vault. An https proxy needs a public certificate.
-            Some(proxy) if proxy.endpoint.https => Some((proxy, Some(tls::client(None, public)?))),
+            Some(proxy) if proxy.endpoint.https => Some((proxy, Some(tls::client(None, public, key_exchange)?))),
             Some(proxy) => Some((proxy, None)),
             None => None,
         };
@@ -128,6 +140,7 @@ impl Vault {
         let namespace = namespace.map_err(|_| SetupError::Namespace)?;
         let index = index.and_then(|index| HeaderValue::from_str(index).ok());
         Ok(Self {
+            handshake_hint: key_exchange.hint(endpoint.https),
             client: Client::new(endpoint, options.server_name.clone(), tls, proxy),
             spares: Vec::new(),
             namespace,
@@ -237,7 +250,7 @@ impl Vault {
             }
 
             if !reply.status.is_redirection() {
-                let cause = with_loss(classify(&reply, self.client.endpoint(), call.secrets));
+                let cause = with_loss(classify(&reply, self.client.endpoint(), self.handshake_hint, call.secrets));
                 if !retry::keeps_connection(&cause.error) {
                     self.client.disconnect();
                 }
@@ -285,9 +298,12 @@ impl Vault {
     fn no_answer(&self, error: Error) -> CallError {
         let own = self.client.endpoint().to_string();
         let at = |why: Problem| Problem { text: words::unreachable(&own, &why.text), remedy: why.remedy };
+        let with_hint = |why: Problem| at(Problem { text: format!("{}{}", why.text, self.handshake_hint), ..why });
+
         let (error, lost) = match error {
             Error::Connect(why) => (VaultError::Unreachable(at(why)), false),
-            Error::Certificate(why) => (VaultError::Untrusted(at(why)), false),
+            Error::Handshake(why) => (VaultError::Unreachable(with_hint(why)), false),
+            Error::Certificate(why) => (VaultError::Untrusted(with_hint(why)), false),
             Error::Lost(why) => (VaultError::Unreachable(at(why.into())), true),
             Error::TooLarge(max) => {
                 let text = format!("the answer is longer than {} MiB", max >> 20);
@@ -295,7 +311,7 @@ impl Vault {
             }
             Error::ResolveTimeout(why) => (VaultError::Timeout(at(why)), false),
             Error::Timeout { sent: false } => {
-                (VaultError::Timeout(at(Problem::new("no connection in time", CONNECT_REMEDY))), false)
+                (VaultError::Timeout(with_hint(Problem::new("no connection in time", CONNECT_REMEDY))), false)
             }
             Error::Timeout { sent: true } => (VaultError::Timeout(at("no answer in time".into())), true),
         };

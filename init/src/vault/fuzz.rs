@@ -22,7 +22,7 @@ fn error_body() {
     let seeds = [r#"{"errors":["1 error occurred:\n\t* invalid secret id \"CANARY\"\n\n","CAN\u0041RY"]}"#];
     fuzzing::bytes(&seeds, |body| {
         let reply = Reply { status: StatusCode::BAD_REQUEST, headers: HeaderMap::new(), body: body.to_vec().into() };
-        let error = classify(&reply, &vault(), &["CANARY"]).error;
+        let error = classify(&reply, &vault(), "", &["CANARY"]).error;
         assert!(!error.text().contains("CANARY") && !error.text().contains(char::is_control));
         let VaultError::Refused { words, .. } = error else { return None };
         assert!((1..=WORDS_CHARS_MAX).contains(&words.chars().count()));

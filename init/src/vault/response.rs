@@ -42,6 +42,7 @@ pub(crate) enum VaultError {
     /// A proxy in front of Vault refuses the request, or has no route for it.
     NotFromVault {
         status: u16,
+        hint: &'static str,
     },
     /// A retry cannot help until an operator changes something.
     Permanent(Problem),
@@ -67,7 +68,8 @@ impl VaultError {
             | Self::Untrusted(why)
             | Self::Redirected(why)
             | Self::Permanent(why) => why.text.clone(),
-            Self::Unavailable { status, words: None, .. } | Self::NotFromVault { status } => not_from_vault(*status),
+            Self::Unavailable { status, words: None, .. } => not_from_vault(*status),
+            Self::NotFromVault { status, hint } => not_from_vault(*status) + hint,
             Self::Unavailable { status, words: Some(words), .. } | Self::Refused { status, words } => {
                 format!("Vault answered {status}: {words}")
             }
@@ -121,7 +123,7 @@ struct Errors {
 }
 
 /// The error in an answer that is neither a success nor a redirect.
-pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallError {
+pub(super) fn classify(reply: &Reply, own: &Endpoint, handshake_hint: &'static str, secrets: &[&str]) -> CallError {
     let status = reply.status.as_u16();
     let errors = serde_json::from_slice::<Errors>(&reply.body).ok();
     let is_temporary = errors.iter().flat_map(|list| &list.errors).any(|error| words::is_temporary(error));
@@ -146,7 +148,8 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, secrets: &[&str]) -> CallE
         None if status == 400 && !own.https && words::asks_for_https(&reply.body) => {
             VaultError::Permanent(Problem::new(words::speaks_https(&own.to_string()), SCHEME_REMEDY))
         }
-        None => VaultError::NotFromVault { status },
+        None if crypto::is_misrouted(status, &reply.body) => VaultError::NotFromVault { status, hint: handshake_hint },
+        None => VaultError::NotFromVault { status, hint: "" },
     };
 
     let lost = match error {

@@ -141,7 +141,7 @@ mod tests {
         for (error, seconds) in [
             (VaultError::Unreachable("".into()), 298..=299),
             (VaultError::Redirected("".into()), 298..=299),
-            (VaultError::NotFromVault { status: 404 }, 30..=30),
+            (VaultError::NotFromVault { status: 404, hint: "" }, 30..=30),
             (VaultError::Untrusted("".into()), 1..=1),
         ] {
             let waits = waits(error, 300).await;

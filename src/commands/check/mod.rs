@@ -100,8 +100,10 @@ async fn vault_and_roles(config: &Config, requested: Option<RequestedRoles>, fla
     }
 
     let no_role = requested.roles.is_empty() && requested.running.is_empty() && requested.refused.is_empty();
-    let options = options::vault(config);
-    let mut findings = vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await;
+    let mut findings = match options::vault(config) {
+        Ok(options) => vault::inspect(&options, &requested, &certificates(config), &mounts(config)).await,
+        Err(error) => vec![Finding::new(Group::Vault, Level::Error, error.to_string())],
+    };
     let has_vault_error = findings.iter().any(|finding| finding.group == Group::Vault && finding.level == Level::Error);
     findings.extend(running::findings(&config.raft_dir, has_vault_error).await);
     findings.extend(requested.refused);

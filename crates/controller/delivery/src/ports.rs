@@ -104,6 +104,8 @@ pub struct VaultAddress {
     pub namespace: Option<String>,
     /// `vault.tls.serverName`, if configured.
     pub server_name: Option<String>,
+    /// `VAULT_TLS_KEY_EXCHANGE`, unless it is the default.
+    pub key_exchange: Option<&'static str>,
 }
 
 /// How an unused `secret_id` was revoked.

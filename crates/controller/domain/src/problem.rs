@@ -30,6 +30,12 @@ impl Problem {
     pub fn within(&self, context: &str) -> Self {
         Self { cause: format!("{context}{}", self.cause).into(), remedy: self.remedy.clone() }
     }
+
+    /// Puts `note` after the cause.
+    #[must_use]
+    pub fn followed_by(&self, note: &str) -> Self {
+        Self { cause: format!("{}{note}", self.cause).into(), remedy: self.remedy.clone() }
+    }
 }
 
 impl From<&str> for Problem {

@@ -7,7 +7,6 @@ mod claims;
 mod keys;
 mod request;
 mod review;
-mod short_keys;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Once};

@@ -1,6 +1,6 @@
 //! The cryptography of all TLS connections of this process.
 
-pub use crypto::{AnyCertificate, OneKeyShare};
+pub use crypto::{AnyCertificate, InvalidKeyExchange, KeyExchange, OneKeyShare};
 use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 

@@ -149,6 +149,7 @@ pub fn refused_key(cause: &rustls::Error, key: &str, path: &Path) -> String {
         rustls::Error::InconsistentKeys(_) => {
             format!("it is not the key of the certificate in {key} ({})", path.display())
         }
+        rustls::Error::General(_) => crypto::REFUSED_KEY.to_owned(),
         other => other.to_string(),
     }
 }
@@ -162,6 +163,15 @@ mod tests {
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 
     use super::*;
+
+    #[test]
+    fn short_rsa_key_is_refused_with_the_least_size() {
+        // This key protects nothing.
+        let key = crate::pem::private_key(include_bytes!("tests/rsa-2047.key")).unwrap();
+        let cause = crypto::provider().key_provider.load_private_key(key).unwrap_err();
+
+        assert!(refused_key(&cause, "cert", Path::new("tls.crt")).contains("RSA with 2048 to"));
+    }
 
     #[test]
     fn fingerprints_are_read_in_their_usual_forms() {

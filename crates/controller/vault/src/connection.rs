@@ -18,7 +18,7 @@ use super::options::{Ca, Options};
 use super::session::Session;
 use super::transport::ca;
 use super::transport::client::Client;
-use super::transport::proxies::Proxies;
+use wire::proxies::Proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::{config_for, read_text};
 use domain::vault_error::VaultError;
@@ -268,7 +268,7 @@ impl Connector<'_> {
     fn client(&self, bundle: Option<&str>) -> Result<Client, FatalError> {
         let tls = config_for(self.url, bundle, &self.options.tls)?;
         let client = Client::new(self.url, self.options.namespace.as_deref(), tls, self.proxies)?;
-        Ok(client.verified_by(&self.options.tls))
+        Ok(client.naming(&self.options.tls))
     }
 }
 

@@ -21,7 +21,8 @@ use super::options::{Ca, Login, Options};
 use super::secret_id::capabilities::{capabilities, grants};
 use super::transport::ca;
 use super::transport::client::Client;
-use super::transport::proxies::Proxies;
+use super::transport::proxies;
+use wire::proxies::Proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::config_for;
 use diagnostics::check;
@@ -117,11 +118,13 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     options.check_mounts()?;
     options.login.check()?;
 
-    let proxies = Proxies::from_env();
+    let proxies = proxies::from_env();
     let bundle = ca::load(options, &url, &proxies, None).await?;
-    let tls = config_for(&url, bundle.as_deref(), &options.tls)?;
+    let mut tls = config_for(&url, bundle.as_deref(), &options.tls)?;
+    let sessions = tls.as_mut().map(key_exchange::Sessions::of);
+
     // `sys/health` exists only in the root namespace.
-    let whole = Client::new(&url, None, tls.clone(), &proxies)?.verified_by(&options.tls);
+    let whole = Client::new(&url, None, tls.clone(), &proxies)?.naming(&options.tls);
     let response =
         whole.exchange(&Request::get(ApiPath::default().then("sys/health"))).await.map_err(SetupError::Retryable)?;
     findings.push(Finding::ok(Group::Vault, format!("{} answers{}", options.address, verified_by(options, &url))));
@@ -135,16 +138,14 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     let serves = health.level < Level::Error;
     findings.push(health);
 
-    if let Some((hello, key_exchange)) = whole.last_handshake().filter(|_| url.scheme() == "https") {
-        findings.push(key_exchange::finding(hello, key_exchange));
-    }
+    findings.extend(sessions.map(|sessions| key_exchange::finding(options.tls.key_exchange, sessions.group(&url))));
     if !serves {
         return Ok(None);
     }
 
     let version = response.version().filter(|_| limited);
     findings.extend(version.and_then(|version| check::vault::ignored_limits(&version)));
-    Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &proxies)?.verified_by(&options.tls)))
+    Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &proxies)?.naming(&options.tls)))
 }
 
 fn verified_by(options: &Options, url: &url::Url) -> &'static str {

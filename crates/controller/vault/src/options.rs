@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crypto::KeyExchange;
 use secrecy::SecretString;
 use url::Url;
 
@@ -52,6 +53,8 @@ pub struct Tls {
     pub client: Option<ClientCertificate>,
     /// `SSL_CERT_FILE`: a bundle that replaces the compiled-in public roots.
     pub public_roots: Option<PathBuf>,
+    /// `VAULT_TLS_KEY_EXCHANGE`.
+    pub key_exchange: KeyExchange,
 }
 
 impl Tls {

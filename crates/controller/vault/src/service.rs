@@ -19,7 +19,9 @@ use super::secret_id::expiring_cache::ExpiringCache;
 use super::secret_id::revoke::{CAPABILITY_AGE, LAG, MAX_AT_ONCE};
 use super::secret_id::shared::Shared;
 use super::session::{Meter, Session};
-use super::transport::proxies::Proxies;
+use super::transport::proxies;
+use crypto::KeyExchange;
+use wire::proxies::Proxies;
 use delivery::ports::VaultAddress;
 use domain::backoff;
 
@@ -36,7 +38,7 @@ pub struct Service {
 impl Service {
     /// Runs the checks of the configuration that need no Vault, and sends no request.
     pub fn new(options: Options, meter: Arc<dyn Meter>) -> Result<(Self, Handle), FatalError> {
-        Self::with_proxies(options, meter, Proxies::from_env())
+        Self::with_proxies(options, meter, proxies::from_env())
     }
 
     pub(super) fn with_proxies(
@@ -56,6 +58,7 @@ impl Service {
             ca_bundle: None,
             namespace: namespace.clone(),
             server_name: options.tls.server_name.clone(),
+            key_exchange: (options.tls.key_exchange == KeyExchange::Classical).then_some(KeyExchange::CLASSICAL),
         };
 
         let session = Arc::new(Session::new(address, meter));

@@ -13,6 +13,7 @@ use kube::{Client, Config};
 use kubeconfig::Context;
 use secrecy::ExposeSecret as _;
 use url::Url;
+use wire::proxies::Proxies;
 use util::causes::with_causes;
 
 use crate::error::{Cause, Error};
@@ -76,21 +77,15 @@ fn find(flags: &KubeconfigFlags) -> Result<(Config, Option<Proxy>), Cause> {
     let has_list = std::env::var_os("KUBECONFIG").is_some_and(|list| !list.is_empty());
     let has_named_cluster = has_list || flags.kubeconfig.is_some() || flags.context.is_some();
 
-    let (mut config, proxy) = match kubeconfig::load(flags.kubeconfig.as_deref(), flags.context.as_deref()) {
+    match kubeconfig::load(flags.kubeconfig.as_deref(), flags.context.as_deref()) {
         Ok(context) => {
             let proxy = proxy(&context)?;
-            (context.config, proxy)
+            Ok((context.config, proxy))
         }
         // A typo in a name must not lead to the pod's own cluster.
-        Err(error) if has_named_cluster => return Err(error.into()),
-        Err(error) => (own_cluster(error)?, None),
-    };
-
-    // In 0.7.0, the variables KUBE_RS_DEBUG_* could take the place of --as.
-    if !has_named_cluster {
-        config.apply_debug_overrides();
+        Err(error) if has_named_cluster => Err(error.into()),
+        Err(error) => Ok((own_cluster(error)?, None)),
     }
-    Ok((config, proxy))
 }
 
 /// `error` says why `~/.kube/config` is of no use.
@@ -113,5 +108,5 @@ fn proxy(context: &Context) -> Result<Option<Proxy>, Cause> {
     if server.scheme() != "https" {
         return Ok(None);
     }
-    Ok(Proxy::of_environment(&["HTTPS_PROXY"], &server, &|name| std::env::var(name).ok())?)
+    Ok(Proxy::choose(&Proxies::read(|name| std::env::var(name).ok()), &server)?)
 }

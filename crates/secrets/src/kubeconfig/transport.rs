@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crypto::Hello;
+use crypto::KeyExchange;
 use futures::lock::Mutex;
 use http::header::AUTHORIZATION;
 use http::{Request, Response, StatusCode, Uri};
@@ -32,9 +32,8 @@ const SOCKS_PORT: u16 = 1080;
 
 pub(super) async fn client(mut config: Config, proxy: Option<Proxy>) -> Result<Client, Cause> {
     let credentials = Credentials::take_from(&mut config.auth_info).await?;
-    let configs = tls::configs(trust(&config)?, &credentials.identity(&config.auth_info)?)?;
-    // There is no fallback, because kubectl sends this hello too.
-    let tls = ClientConfig::clone(configs.get(Hello::Hybrid));
+    // The setting is only for Vault. kubectl sends a post-quantum hello too.
+    let tls = tls::config(trust(&config)?, &credentials.identity(&config.auth_info)?, KeyExchange::PostQuantum)?;
 
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);

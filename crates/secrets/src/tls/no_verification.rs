@@ -55,7 +55,7 @@ mod tests {
     use rustls::version::{TLS12, TLS13};
     use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-    use crate::tls::{Trust, configs};
+    use crate::tls::{Trust, config};
 
     #[tokio::test]
     async fn certificate_is_not_even_parsed() {
@@ -67,7 +67,7 @@ mod tests {
             let server = server.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
             let server = server.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
 
-            let client = Arc::clone(configs(Trust::AnyServer, &[]).unwrap().get(crypto::Hello::Hybrid));
+            let client = Arc::new(config(Trust::AnyServer, &[], crypto::KeyExchange::default()).unwrap());
             let (near, far) = tokio::io::duplex(1 << 16);
             let connecting = TlsConnector::from(client).connect("vault".try_into().unwrap(), near);
             tokio::try_join!(connecting, TlsAcceptor::from(Arc::new(server)).accept(far)).unwrap();

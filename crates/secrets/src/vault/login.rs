@@ -73,6 +73,9 @@ impl Vault {
             return Ok(reply.body.into());
         }
 
+        if let Some(why) = self.misrouted(&reply) {
+            return Err(RequestError::Connection(why).into());
+        }
         if reply.status == StatusCode::FORBIDDEN && !responses::has_errors(&reply.body) {
             return Err(LoginError::Firewall);
         }

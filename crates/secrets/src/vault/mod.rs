@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use crypto::HttpClient;
 use futures::{StreamExt as _, stream};
 use http::header::USER_AGENT;
 use http::{HeaderMap, Method};
@@ -21,6 +20,7 @@ use references::key::DEPTH_MAX;
 use references::mount::{self, Engine};
 use references::{Source, encode};
 use serde_json::Value;
+use util::causes::with_causes;
 use verdicts::{Answer, Answers, Content};
 
 pub use self::login::LoginError;
@@ -37,7 +37,9 @@ const REQUESTS_AT_ONCE: usize = 8;
 const FIREWALL: &str = "a proxy or a firewall answers 403, and not Vault";
 
 pub struct Vault {
-    client: HttpClient,
+    client: reqwest::Client,
+    /// Names the setting for the key exchange, if it may help.
+    handshake_hint: &'static str,
     address: String,
     namespace: String,
     headers: HeaderMap,
@@ -88,9 +90,7 @@ struct Round<'a> {
 }
 
 impl Vault {
-    pub fn for_watcher(mut self, user_agent: &'static str) -> Self {
-        self.client.warn = |warning| tracing::warn!("{warning}");
-
+    pub fn with_user_agent(self, user_agent: &'static str) -> Self {
         Self { user_agent, ..self }
     }
 
@@ -122,13 +122,28 @@ impl Vault {
             limits.waits = Duration::ZERO;
         }
 
-        let request = |client: &reqwest::Client| {
-            let request = client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
+        let start = async || {
+            let request = self.client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
             let request = request.headers(self.headers.clone());
-            if body.is_empty() { request } else { request.body(body.to_vec()) }
+            let request = if body.is_empty() { request } else { request.body(body.to_vec()) };
+
+            request.send().await.map(http::Response::<reqwest::Body>::from).map_err(|error| self.request_error(error))
         };
-        let start = async || self.client.send(request).await.map(http::Response::<reqwest::Body>::from);
         request::send(limits, start).await
+    }
+
+    fn request_error(&self, error: reqwest::Error) -> RequestError {
+        let hint = if crypto::may_be_handshake(&error) { self.handshake_hint } else { "" };
+
+        RequestError::Connection(format!("{}{hint}", with_causes(&error.without_url())))
+    }
+
+    /// Returns a message if the reply shows that the request has not reached Vault.
+    fn misrouted(&self, reply: &Reply) -> Option<String> {
+        let status = reply.status.as_u16();
+
+        crypto::is_misrouted(status, &reply.body)
+            .then(|| format!("a proxy answers {status}, and not Vault{}", self.handshake_hint))
     }
 }
 
@@ -263,6 +278,10 @@ impl<'a> Round<'a> {
         let lead = reply.date.filter(|_| !reply.is_from_cache).map(|date| date.as_millisecond() - now_millis());
         self.clock_lead_millis.set(self.clock_lead_millis.get().max(lead));
         self.is_from_cache.set(self.is_from_cache.get() || reply.is_from_cache);
+
+        if let Some(why) = self.vault.misrouted(&reply) {
+            return Err(Content::Unavailable(why));
+        }
 
         match reply.status.as_u16() {
             200 | 404 => Ok(serde_json::from_slice(&reply.body).unwrap_or_default()),

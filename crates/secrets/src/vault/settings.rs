@@ -10,22 +10,27 @@ mod token;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use crypto::HttpClient;
+use crypto::KeyExchange;
 use http::header::AUTHORIZATION;
 use rustls::pki_types::ServerName;
-use url::Url;
+use url::{Position, Url};
+use wire::proxies::Proxies;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
 
 pub use self::token::Token;
-use super::Vault;
+use super::{REQUEST_LIMIT, Vault};
 use crate::error::{Cause, Error};
-use crate::proxy::{InvalidProxy, Proxy, parse_url};
+use crate::proxy::{InvalidProxy, Proxy};
 use crate::tls::{self, Trust};
 use crate::user_info::UserInfo;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
+
+/// Shorter than the limit of a request, so that the error says that there was no connection.
+const CONNECT_LIMIT: Duration = REQUEST_LIMIT.saturating_sub(Duration::from_secs(1));
 
 pub struct Settings<'a> {
     pub variable: &'a dyn Fn(&str) -> Option<String>,
@@ -63,8 +68,12 @@ impl Vault {
             address = url.as_str().trim_end_matches('/').to_owned();
         }
 
+        let key_exchange = settings.exact(KeyExchange::VARIABLE).unwrap_or_default().parse::<KeyExchange>();
+        let key_exchange = key_exchange.map_err(|error| Error::VaultSetting("the key exchange", error.into()))?;
+
         Ok(Self {
-            client: settings.client(&url)?,
+            client: settings.client(&url, key_exchange)?,
+            handshake_hint: key_exchange.hint(url.scheme() == "https"),
             address,
             namespace,
             headers,
@@ -111,14 +120,18 @@ impl Settings<'_> {
             return Proxy::parse("VAULT_PROXY_ADDR", &Zeroizing::new(text)).map(Some);
         }
 
-        // vault ignores ALL_PROXY, but 0.7.0 has used it. It stays where the proxy cannot read the token.
-        let names: &[_] = if vault.scheme() == "https" { &["HTTPS_PROXY", "ALL_PROXY"] } else { &["HTTP_PROXY"] };
+        let proxy = Proxy::choose(&Proxies::read(self.variable), vault)?;
+        if proxy.is_some() {
+            return Ok(proxy);
+        }
 
-        // 0.7.0 connects directly in this case, and these variables are often meant for other programs.
-        Proxy::of_environment(names, vault, self.variable).or_else(|error| {
-            eprintln!("Warning: Vault is asked without a proxy: {error}.");
-            Ok(None)
-        })
+        // ALL_PROXY counts only for https://, where the proxy cannot read the token. vault ignores it, so it may have a
+        // form that only other programs know.
+        let with_all_proxy = Proxies::read(|name| match name {
+            "HTTPS_PROXY" => self.exact("ALL_PROXY").or_else(|| self.exact("all_proxy")),
+            _ => self.exact(name),
+        });
+        Ok(Proxy::choose(&with_all_proxy, vault).unwrap_or_default())
     }
 
     fn proxy_for_reqwest(&self, vault: &Url) -> Result<Option<reqwest::Proxy>, Error> {
@@ -131,26 +144,25 @@ impl Settings<'_> {
             .map_err(|error| Error::VaultSetting("the proxy", error.without_url().into()))
     }
 
-    fn client(&self, vault: &Url) -> Result<HttpClient, Error> {
-        let socket = self.socket();
-        let proxy = if socket.is_some() { None } else { self.proxy_for_reqwest(vault)? };
-        let builder = || {
-            // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
-            let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-            match (&socket, &proxy) {
-                (Some(path), _) => builder.unix_socket(path.clone()),
-                (None, Some(proxy)) => builder.proxy(proxy.clone()),
-                (None, None) => builder,
-            }
-        };
+    fn client(&self, vault: &Url, key_exchange: KeyExchange) -> Result<reqwest::Client, Error> {
+        // A redirect could take the token to another server, and so could reqwest's own choice of a proxy.
+        let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        let mut builder = builder.connect_timeout(CONNECT_LIMIT);
+        if let Some(path) = self.socket() {
+            builder = builder.unix_socket(path);
+        } else if let Some(proxy) = self.proxy_for_reqwest(vault)? {
+            builder = builder.proxy(proxy);
+        }
 
         let mut identity = Zeroizing::new(Vec::new());
         for path in ["CLIENT_CERT", "CLIENT_KEY"].into_iter().filter_map(|name| self.get(name)) {
             identity.extend(read("VAULT_CLIENT_CERT or VAULT_CLIENT_KEY", Path::new(&path))?.iter().chain(b"\n"));
         }
 
-        self.with_tls(builder, vault, &self.cas()?, &identity)
-            .map_err(|error| Error::VaultSetting("VAULT_CACERT or another TLS setting", error))
+        let invalid = |error| Error::VaultSetting("VAULT_CACERT or another TLS setting", error);
+        let trust = self.trust(vault, &self.cas()?).map_err(invalid)?;
+        let tls = tls::config(trust, &identity, key_exchange).map_err(invalid)?;
+        builder.tls_backend_preconfigured(tls).build().map_err(|error| invalid(error.into()))
     }
 
     fn cas(&self) -> Result<Vec<u8>, Error> {
@@ -171,17 +183,6 @@ impl Settings<'_> {
         }
     }
 
-    fn with_tls(
-        &self,
-        builder: impl Fn() -> reqwest::ClientBuilder,
-        vault: &Url,
-        cas: &[u8],
-        identity: &[u8],
-    ) -> Result<HttpClient, Cause> {
-        let tls = tls::configs(self.trust(vault, cas)?, identity)?;
-        Ok(HttpClient::new(&vault.origin().ascii_serialization(), builder, &tls)?)
-    }
-
     fn trust(&self, vault: &Url, cas: &[u8]) -> Result<Trust, Cause> {
         if self.get("SKIP_VERIFY").is_some_and(|value| ["1", "t", "true"].contains(&value.to_lowercase().as_str())) {
             return Ok(Trust::AnyServer);
@@ -199,6 +200,11 @@ impl Settings<'_> {
         };
         Ok(Trust::Only(verifier.expecting(name)))
     }
+}
+
+/// An `@` after the host means that a password has a character such as `/`. The user's name would become the host.
+fn parse_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|url| url.has_host() && !url[Position::AfterPort..].contains('@'))
 }
 
 fn read(setting: &'static str, path: &Path) -> Result<Zeroizing<Vec<u8>>, Error> {

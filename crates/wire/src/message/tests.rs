@@ -68,6 +68,7 @@ fn push_with_the_longest_bundle_fits() {
         pod_uid: long(),
         namespace: long(),
         vault_server_name: long(),
+        vault_key_exchange: Some("classical".to_owned()),
         vault_index: long(),
         ..sample()
     };
@@ -132,15 +133,15 @@ proptest! {
         vault_addr in "\\PC{1,40}",
         vault_cas in proptest::option::of(proptest::collection::vec(any::<u8>(), 1..60)),
         attempt in proptest::option::of("[!-~]{1,128}"),
-        names in [text(), text(), text(), text(), text(), text()],
+        names in [text(), text(), text(), text(), text(), text(), text()],
         verify_token in any::<bool>(),
     ) {
-        let [pod_name, pod_namespace, pod_uid, namespace, vault_server_name, vault_index] = names;
+        let [pod_name, pod_namespace, pod_uid, namespace, vault_server_name, vault_key_exchange, vault_index] = names;
         let push = Push {
             token: Zeroizing::new(token),
             creation_time: Timestamp::new(seconds, nanos).unwrap(),
             ttl_secs, vault_addr, vault_cas, attempt, pod_name, pod_namespace, pod_uid, namespace, vault_server_name,
-            vault_index, verify_token,
+            vault_key_exchange, vault_index, verify_token,
         };
         prop_assert!(Push::decode(&encoded(&push)).ok() == Some(push));
     }

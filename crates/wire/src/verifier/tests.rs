@@ -147,6 +147,21 @@ fn public_roots_reject_a_private_ca() {
     assert!(verifier.verify_server_cert(&own.der, &[], &name, &[], now).is_err());
 }
 
+/// The certificate signs itself. With another signature it is not in the bundle, and only has it as its issuer.
+#[test]
+fn short_rsa_key_of_a_ca_is_named() {
+    let short = certificates(include_bytes!("rsa-2047.crt")).unwrap();
+    let mut issued = short[0].to_vec();
+    *issued.last_mut().unwrap() ^= 1;
+
+    let verifier = Verifier::with_roots(short, Arc::new(provider())).unwrap();
+    let in_2040 = UnixTime::since_unix_epoch(Duration::from_secs(2_210_000_000));
+    let verdict = verifier.verify_server_cert(&issued.into(), &[], &"vault".try_into().unwrap(), &[], in_2040);
+
+    let error = verdict.unwrap_err().to_string();
+    assert!(error.contains(r#""CN=vault" has an RSA key of 2047 bits"#), "{error}");
+}
+
 fn provider() -> rustls::crypto::CryptoProvider {
     rustls::crypto::aws_lc_rs::default_provider()
 }

@@ -113,6 +113,7 @@ impl PushHandler {
         push.vault_addr = named.addr;
         push.vault_cas = named.ca_cert.map(String::into_bytes);
         push.vault_server_name = named.server_name;
+        push.vault_key_exchange = named.key_exchange;
         push.namespace = named.namespace;
 
         match self.process(push, started).await {
@@ -154,7 +155,8 @@ impl PushHandler {
             .config
             .vault_endpoint(push)
             .map_err(|why| unavailable(format!("vaultAddr cannot be used: {why}")))?;
-        let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name };
+        let key_exchange = self.context.config.pushed_key_exchange(push);
+        let options = VaultOptions { namespace: self.namespace(push).map(str::to_owned), server_name, key_exchange };
 
         let mut vault = Vault::new(&self.context.config, endpoint, bundle, &options, push.vault_index.as_deref())
             .map_err(|why| unavailable(why.to_string()))?;

@@ -1,9 +1,8 @@
-//! Opens a connection: chooses the address and the TLS hello, and passes a proxy.
+//! Opens a connection: chooses the address, and passes a proxy.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use crypto::{Handshake, Hello, Hellos};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION};
@@ -22,7 +21,6 @@ use super::{
     NEXT_CONNECTION_AFTER, PARALLEL_CONNECTIONS_MAX, Problem, SCHEME_REMEDY, Sender, Stream, asks_for_certificate,
     describe, handshake, proxy_header,
 };
-use crate::log;
 use crate::net::endpoint::Endpoint;
 use crate::net::proxy::Proxy;
 use crate::net::resolve::{self, LookupError};
@@ -32,48 +30,20 @@ impl Client {
         self.proxy.as_ref().map_or(&self.endpoint, |(proxy, _)| &proxy.endpoint)
     }
 
+    /// Returns the result of the first connection that succeeds or fails.
     pub(super) async fn open(&self, deadline: Instant) -> Result<Connection, Error> {
-        let server = self.endpoint.to_string();
-        let mut hellos = Hellos::for_address(&server);
-        let connection = self.open_with(&mut hellos, deadline).await?;
-
-        // Only the first answer shows whether a hybrid hello has worked.
-        if connection.hello == Some(Hello::Classical) {
-            on_success(&mut hellos, Hello::Classical);
-        }
-        Ok(connection)
-    }
-
-    /// Returns the result of the first connection that succeeds or fails, unless another TLS hello may help.
-    pub(super) async fn open_with(&self, hellos: &mut Hellos<'_>, deadline: Instant) -> Result<Connection, Error> {
         let mut addresses = addresses(&self.first_hop().host, deadline).await?;
         let time_left = deadline.saturating_duration_since(Instant::now());
         let interval = NEXT_CONNECTION_AFTER.min(time_left / PARALLEL_CONNECTIONS_MAX);
 
         let mut connections = JoinSet::new();
         for number in 1..=PARALLEL_CONNECTIONS_MAX {
-            let hello = hellos.next();
-            let handshake = Handshake::default();
-            connections.spawn(self.another().try_hello(addresses.clone(), hello, handshake.clone()));
+            connections.spawn(self.another().connect(addresses.clone()));
 
             let is_last = number == PARALLEL_CONNECTIONS_MAX;
             let until = if is_last { deadline } else { Instant::now() + interval };
             if let Ok(Some(ended)) = timeout_at(until.min(deadline), connections.join_next()).await {
-                let (result, sent_hello) = ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
-                let Some(sent_hello) = sent_hello else { return result };
-
-                if let Err(Error::Connect(problem) | Error::Certificate(problem)) = &result
-                    && hellos.on_failure(sent_hello, &problem.text)
-                    && !is_last
-                {
-                    continue;
-                }
-
-                return result.map(|connection| Connection { hello: Some(sent_hello), ..connection });
-            }
-
-            if handshake.has_sent_hello() {
-                hellos.on_failure(hello, "no answer to the TLS hello");
+                return ended.map_err(|panic| Error::Connect(panic.to_string().into()))?;
             }
 
             // The connection hangs at the first address that has not refused it.
@@ -85,42 +55,24 @@ impl Client {
         Err(Error::Timeout { sent: false })
     }
 
-    /// Also returns the hello, if it was sent.
-    async fn try_hello(
-        self,
-        addresses: Vec<IpAddr>,
-        hello: Hello,
-        handshake: Handshake,
-    ) -> (Result<Connection, Error>, Option<Hello>) {
-        let result = handshake.record(self.connect(addresses, hello)).await;
-        (result, handshake.has_sent_hello().then_some(hello))
-    }
-
-    async fn connect(self, mut addresses: Vec<IpAddr>, hello: Hello) -> Result<Connection, Error> {
+    async fn connect(self, mut addresses: Vec<IpAddr>) -> Result<Connection, Error> {
         FAILED.sort(&mut addresses);
         let (tcp, address) = dial(self.first_hop(), addresses).await?;
-        let sender = self.start_http(Box::new(tcp), hello).await.inspect_err(|_| FAILED.add(address))?;
-        Ok(Connection { sender, address, hello: None })
+        let sender = self.start_http(Box::new(tcp)).await.inspect_err(|_| FAILED.add(address))?;
+        Ok(Connection { sender, address })
     }
 
-    async fn start_http(&self, tcp: Box<TcpStream>, hello: Hello) -> Result<Sender, Error> {
+    async fn start_http(&self, tcp: Box<TcpStream>) -> Result<Sender, Error> {
         let stream: Box<dyn Stream> = match &self.proxy {
             None => tcp,
             Some((proxy, tls)) => {
-                let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref().map(|tls| tls.get(hello))).await?;
+                let stream = secured(tcp, &proxy.endpoint, None, tls.as_ref()).await?;
                 if self.endpoint.https { tunnel(stream, proxy, &self.endpoint).await? } else { stream }
             }
         };
 
-        let tls = self.tls.as_ref().map(|tls| tls.get(hello));
-        let stream = secured(stream, &self.endpoint, self.server_name.as_deref(), tls).await?;
+        let stream = secured(stream, &self.endpoint, self.server_name.as_deref(), self.tls.as_ref()).await?;
         handshake(stream, false).await
-    }
-}
-
-pub(super) fn on_success(hellos: &mut Hellos<'_>, hello: Hello) {
-    if let Some(warning) = hellos.on_success(hello) {
-        log::warning(&format!("{warning}."));
     }
 }
 
@@ -185,7 +137,7 @@ fn handshake_error(endpoint: &Endpoint, error: &std::io::Error) -> Error {
     let text = format!("TLS with {}: {error}", endpoint.authority);
     match error.get_ref().and_then(|inner| inner.downcast_ref::<E>()) {
         Some(E::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            Error::Connect(Problem::new(words::speaks_http(&endpoint.to_string()), SCHEME_REMEDY))
+            Error::Handshake(Problem::new(words::speaks_http(&endpoint.to_string()), SCHEME_REMEDY))
         }
         Some(E::InvalidCertificate(why)) => Error::Certificate(Problem::new(
             text,
@@ -204,7 +156,7 @@ fn handshake_error(endpoint: &Endpoint, error: &std::io::Error) -> Error {
             },
         )),
         _ if asks_for_certificate(error) => Error::Connect(Problem::new(text, CLIENT_CERTIFICATE_REMEDY)),
-        _ => Error::Connect(text.into()),
+        _ => Error::Handshake(text.into()),
     }
 }
 

@@ -21,7 +21,7 @@ fn own() -> Endpoint {
 }
 
 fn refused(status: u16, body: &str) -> bool {
-    matches!(classify(&reply(status, &[], body), &own(), &[]).error, VaultError::Refused { .. })
+    matches!(classify(&reply(status, &[], body), &own(), "", &[]).error, VaultError::Refused { .. })
 }
 
 #[test]
@@ -33,29 +33,29 @@ fn refusals_and_failures_are_distinguished() {
     assert!(!refused(503, r#"{"errors":["Vault is sealed"]}"#));
     assert!(!refused(404, "<html>nginx</html>"));
 
-    let failed = classify(&reply(429, &[("retry-after", "7")], r#"{"errors":["slow down"]}"#), &own(), &[]);
+    let failed = classify(&reply(429, &[("retry-after", "7")], r#"{"errors":["slow down"]}"#), &own(), "", &[]);
     assert_eq!(failed.error.retry_after(), Some(7));
     assert!(!failed.lost);
-    assert!(classify(&reply(502, &[], ""), &own(), &[]).lost);
+    assert!(classify(&reply(502, &[], ""), &own(), "", &[]).lost);
 
-    let broken = classify(&reply(503, &[("retry-after", "99999999")], ""), &own(), &[]);
+    let broken = classify(&reply(503, &[("retry-after", "99999999")], ""), &own(), "", &[]);
     assert_eq!(broken.error.retry_after(), Some(RETRY_AFTER_SECS_MAX));
 }
 
 #[test]
 fn secrets_are_removed_from_vault_errors() {
     let body = r#"{"errors":["bad token hvs.CANARY here\nand there"]}"#;
-    let text = classify(&reply(400, &[], body), &own(), &["hvs.CANARY", ""]).error.text();
+    let text = classify(&reply(400, &[], body), &own(), "", &["hvs.CANARY", ""]).error.text();
     assert_eq!(text, "Vault answered 400: bad token (withheld) here and there");
 
     let other = r#"{"errors":["bad token s.CANARYjMGDpYdaYbhRdrEcox.yAfmm1 here"]}"#;
     assert_eq!(
-        classify(&reply(400, &[], other), &own(), &[]).error.text(),
+        classify(&reply(400, &[], other), &own(), "", &[]).error.text(),
         "Vault answered 400: bad token (withheld) here"
     );
 
     let long = format!(r#"{{"errors":["{}"]}}"#, "x".repeat(9999));
-    assert!(classify(&reply(400, &[], &long), &own(), &[]).error.text().len() < 400);
+    assert!(classify(&reply(400, &[], &long), &own(), "", &[]).error.text().len() < 400);
 }
 
 #[test]
@@ -84,12 +84,12 @@ fn redirects_stay_on_the_same_server() {
 #[test]
 fn answer_of_a_proxy_is_recognised() {
     for (status, body) in [(502, "<html>"), (503, "no healthy upstream"), (404, "<html>"), (403, "")] {
-        let error = classify(&reply(status, &[], body), &own(), &[]).error;
+        let error = classify(&reply(status, &[], body), &own(), "", &[]).error;
         assert!(error.text().contains(&format!("the answer {status} does not come from Vault")), "{error:?}");
         assert!(error.remedy().unwrap().contains("load balancer"), "{error:?}");
     }
 
-    let sealed = classify(&reply(503, &[], r#"{"errors":["Vault is sealed"]}"#), &own(), &[]).error;
+    let sealed = classify(&reply(503, &[], r#"{"errors":["Vault is sealed"]}"#), &own(), "", &[]).error;
     assert_eq!(sealed.text(), "Vault answered 503: Vault is sealed");
 }
 
@@ -97,10 +97,10 @@ fn answer_of_a_proxy_is_recognised() {
 fn server_that_expects_tls_is_recognised() {
     let plain = Endpoint::parse("http://vault:8200").unwrap();
     let words = "Client sent an HTTP request to an HTTPS server.\n";
-    let error = classify(&reply(400, &[], words), &plain, &[]).error;
+    let error = classify(&reply(400, &[], words), &plain, "", &[]).error;
     assert!(error.text().contains("http://vault:8200") && error.text().contains("speaks https"), "{error:?}");
     assert!(error.remedy().unwrap().contains("https://"));
-    assert!(!classify(&reply(400, &[], words), &own(), &[]).error.text().contains("speaks https"));
+    assert!(!classify(&reply(400, &[], words), &own(), "", &[]).error.text().contains("speaks https"));
 }
 
 #[test]

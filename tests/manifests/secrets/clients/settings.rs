@@ -77,7 +77,6 @@ const VAULT_WORKS: &[&str] = &[
     "export ALL_PROXY=socks://$PROXY/",
     // Headers
     "export VAULT_HEADERS=null",
-    r#"export VAULT_HEADERS='{"x-vault-other": "a"}'"#,
     r#"export HTTP_PROXY=http://$PROXY VAULT_ADDR=$PLAIN VAULT_HEADERS='{"X-Gateway": "a b"}'"#,
     "export HTTP_PROXY=http://$PROXY VAULT_ADDR=http://me:p%40ss@${PLAIN#http://}",
     // Tokens
@@ -98,20 +97,12 @@ const VAULT_FAILS: &[&str] = &[
     "VAULT_ADDR=$STRICT",
 ];
 
-/// These have worked with 0.7.0, whatever vault or bao makes of them.
-const STILL_WORKS: &[&str] = &[
-    "export VAULT_HEADERS='X-Gateway: a'",
-    r#"export VAULT_HEADERS='{"X-Vault-Wrap-TTL": "1m"}'"#,
-    "export HTTPS_PROXY=' '",
-    r#"export HTTPS_PROXY='""'"#,
-    "echo $VAULT_TOKEN >.vault-token; export BAO_ADDR=$VAULT_ADDR VAULT_TOKEN_PATH=other; unset VAULT_TOKEN",
-];
-
 /// `make test` has no bao to compare with.
 const BAO_WORKS: &[&str] = &[
     "echo $VAULT_TOKEN >token; export BAO_ADDR=$VAULT_ADDR BAO_TOKEN_PATH=token; unset VAULT_ADDR VAULT_TOKEN",
     r#"helper "test \$VAULT_ADDR = $VAULT_ADDR && printf $VAULT_TOKEN"
        mv .vault .bao; export BAO_ADDR=$VAULT_ADDR; unset VAULT_ADDR"#,
+    "echo $VAULT_TOKEN >.vault-token; export BAO_ADDR=$VAULT_ADDR VAULT_TOKEN_PATH=other; unset VAULT_TOKEN",
 ];
 
 /// kubectl would send the expired token once.
@@ -140,7 +131,7 @@ pub(super) async fn compare(bed: &Testbed) -> Result<()> {
     }
 
     for (row, ours) in
-        BAO_WORKS.iter().chain(STILL_WORKS).map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)])
+        BAO_WORKS.iter().map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)])
     {
         let (outcome, output) = home.run(row, ours).await?;
         if !outcome.works {

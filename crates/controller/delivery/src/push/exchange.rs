@@ -149,6 +149,7 @@ fn encode(request: &PushRequest, cas: Bytes) -> Body {
         pod_uid: Some(request.pod.uid.to_string()),
         namespace: request.vault.namespace.clone(),
         vault_server_name: request.vault.server_name.clone(),
+        vault_key_exchange: request.vault.key_exchange.map(str::to_owned),
         vault_index: secret.index.clone(),
         verify_token: request.verify_token,
     };

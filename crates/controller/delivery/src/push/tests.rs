@@ -35,6 +35,7 @@ fn request() -> PushRequest {
             ca_bundle: None,
             namespace: None,
             server_name: None,
+            key_exchange: None,
         }),
         verify_token: false,
     }

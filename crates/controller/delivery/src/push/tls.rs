@@ -26,7 +26,7 @@ pub(super) fn client_config() -> Result<ClientConfig, Error> {
     // A server in Go ends the handshake if it knows none of the protocols.
     config.alpn_protocols = vec![wire::proof::PROTOCOL.into(), "http/1.1".into()];
 
-    // Only an init container of an earlier release needs another share.
+    // Only the Go version's init container needs another share.
     config.kx_selector = &OneKeyShare;
     Ok(config)
 }

@@ -34,11 +34,17 @@ pub struct CaData {
 
 impl CaData {
     pub fn new(cas: String, vault: &VaultAddress) -> Self {
-        let vault = json!({
+        let mut json = json!({
             "addr": vault.address, "caCert": vault.ca_bundle, "serverName": vault.server_name,
             "namespace": vault.namespace,
         });
-        Self { cas, vault }
+
+        // Another key would conflict with each ConfigMap that is kept in Git.
+        if let Some(key_exchange) = vault.key_exchange {
+            json["keyExchange"] = key_exchange.into();
+        }
+
+        Self { cas, vault: json }
     }
 
     /// The ConfigMap as YAML, for operators who keep it in Git.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jsonwebtoken::dangerous::insecure_decode_claims;
 use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, Validation};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -13,6 +13,9 @@ use domain::proof::TokenError;
 
 /// The API server's own tolerance for clocks.
 const LEEWAY_SECS: u64 = 60;
+
+/// aws-lc-rs refuses shorter keys. The API server accepts them.
+const RSA_BITS_MIN: usize = 2048;
 
 #[derive(Deserialize)]
 pub(super) struct KeySet {
@@ -45,7 +48,6 @@ struct Header {
 
 impl Keys {
     pub(super) fn new(set: KeySet, issuer: &str, audience: Arc<str>) -> Self {
-        super::short_keys::install();
         let usable = |key: Key| {
             let algorithm = key.alg.parse().ok()?;
             let public = match algorithm {
@@ -73,6 +75,11 @@ impl Keys {
         let unknown = "the API server publishes no key for RS256, ES256 or ES384 with the token's key id";
         let (key, validation) =
             self.by_id.get(&key_id(token)?).ok_or_else(|| TokenError::Unverifiable(unknown.into()))?;
+        if let Some(bits) = rsa_bits(key).filter(|bits| *bits < RSA_BITS_MIN) {
+            let why = format!("the API server's RSA key has {bits} bits, and the controller needs {RSA_BITS_MIN}");
+            return Err(TokenError::Unverifiable(why.into()));
+        }
+
         let Err(error) = jsonwebtoken::decode::<IgnoredAny>(token, key, validation) else { return Ok(()) };
         Err(match error.kind() {
             ErrorKind::ExpiredSignature | ErrorKind::ImmatureSignature => TokenError::Expired,
@@ -85,6 +92,12 @@ impl Keys {
             _ => TokenError::Unreadable,
         })
     }
+}
+
+fn rsa_bits(key: &DecodingKey) -> Option<usize> {
+    let DecodingKeyKind::RsaModulusExponent { n, .. } = key.kind() else { return None };
+
+    Some(n.len() * 8 - n.first()?.leading_zeros() as usize)
 }
 
 fn key_id(token: &[u8]) -> Result<String, TokenError> {

@@ -220,15 +220,15 @@ async fn trying_a_token_tells_how_it_was_verified() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn key_of_2047_bits_verifies_tokens() {
+async fn token_of_a_short_rsa_key_needs_a_review() {
     let keys: Value = serde_json::from_str(include_str!("short-key.json")).unwrap();
     let token = keys["token"].as_str().unwrap().to_owned();
-    let (api, tokens) = verifier(Answer::Json(200, keys), review(|_| {}));
 
+    let (api, tokens) = verifier(Answer::Json(200, keys.clone()), review(|_| {}));
     assert_eq!(tokens.verify(token.as_bytes(), POD).await.unwrap().pod.to_string(), "shop/web");
+    assert_eq!(reviews(&api).len(), 1);
 
-    let (signed, _) = token.rsplit_once('.').unwrap();
-    let forged = format!("{signed}.{}", base64([1; 256]));
-    assert_eq!(tokens.verify(forged.as_bytes(), POD).await.err(), Some(TokenError::Signature));
-    assert!(reviews(&api).is_empty());
+    let (_, tokens) = verifier(Answer::Json(200, keys), Answer::Json(403, json!({})));
+    let error = tokens.verify(token.as_bytes(), POD).await.err().unwrap().to_string();
+    assert!(error.contains("RSA key has 2047 bits") && error.contains("--token-review"), "{error}");
 }

@@ -18,7 +18,7 @@ use crate::handle::Handle;
 use crate::options::{Login, Options, Tls};
 use crate::service::Service;
 use crate::session::{Meter, State};
-use crate::transport::proxies::Proxies;
+use wire::proxies::Proxies;
 use delivery::ports::{SecretIdRequest, SecretIssuer};
 use domain::binding::Terms;
 use domain::ids::{PodRef, RoleName};

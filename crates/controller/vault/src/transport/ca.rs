@@ -7,7 +7,7 @@ use wire::limits::CA_BYTES_MAX;
 
 use super::client::Client;
 use super::http_status::{is_refusal, message};
-use super::proxies::Proxies;
+use wire::proxies::Proxies;
 use super::request::{ApiPath, Request};
 use super::tls::{Trust, certificates, client_config, read_cas};
 use crate::error::{FatalError, SetupError};
@@ -52,7 +52,7 @@ pub(crate) async fn load(
             }
 
             let tls = client_config(&Trust::AnyServer, &options.tls)?;
-            let client = Client::new(url, options.namespace.as_deref(), Some(tls), proxies)?;
+            let client = Client::new(url, options.namespace.as_deref(), Some(tls), proxies)?.naming(&options.tls);
             of_mounts(&client, CA_BACKENDS, mounts, fingerprints).await.map(Some)
         }
     }

@@ -4,18 +4,18 @@
 use std::error::Error as StdError;
 use std::time::Duration;
 
-use crypto::{ClientConfigs, Handshake, Hello, Hellos, KeyExchange, is_from_another_server};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use parking_lot::Mutex;
+use rustls::ClientConfig;
 use tokio::time::Instant;
 use url::Url;
+use wire::proxies::Proxies;
 use zeroize::Zeroizing;
 
 use super::connections::{CONNECT_TIMEOUT, Connection, Connections};
 use super::http_status::classify;
 use super::no_response::{expects_tls, no_response};
-use super::proxies::Proxies;
+use super::proxies;
 use super::request::{ApiPath, Request};
 use super::response::Response;
 use super::retry::{Failure, Retries, keeps_connection};
@@ -47,10 +47,10 @@ pub(crate) struct Client {
     address: String,
     /// The expected issuer of Vault's certificate, for messages.
     issuers: String,
+    /// Names the setting for the key exchange, if it may help.
+    handshake_hint: &'static str,
     /// `vault.namespace`.
     namespace: Option<HeaderValue>,
-    /// For `check`.
-    last_handshake: Mutex<Option<(Hello, KeyExchange)>>,
 }
 
 enum ResponseOrRedirect {
@@ -62,7 +62,7 @@ impl Client {
     pub(crate) fn new(
         address: &Url,
         namespace: Option<&str>,
-        tls: Option<ClientConfigs>,
+        tls: Option<ClientConfig>,
         proxies: &Proxies,
     ) -> Result<Self, FatalError> {
         let namespace = namespace.map(HeaderValue::from_str).transpose();
@@ -74,7 +74,7 @@ impl Client {
             None => super::tls::client_config(&super::tls::Trust::Public, &Tls::default())?,
         };
 
-        let connections = Connections::new(tls, proxies.for_url(address)?);
+        let connections = Connections::new(tls, proxies::for_url(proxies, address)?);
         let connections = connections.map_err(|cause| FatalError::Client(with_causes(&cause.without_url())))?;
         let address_text = address.as_str().trim_end_matches('/').to_owned();
         Ok(Self {
@@ -82,14 +82,16 @@ impl Client {
             base: base(address)?,
             address: address_text,
             issuers: "a known CA".to_owned(),
+            handshake_hint: "",
             namespace,
-            last_handshake: Mutex::default(),
         })
     }
 
-    /// Adds the expected issuer of Vault's certificate to error messages.
-    pub(crate) fn verified_by(self, tls: &Tls) -> Self {
-        Self { issuers: tls.issuers(), ..self }
+    /// Lets error messages name the expected issuer of Vault's certificate, and the setting for the key exchange.
+    pub(crate) fn naming(self, tls: &Tls) -> Self {
+        let handshake_hint = tls.key_exchange.hint(self.base.scheme() == "https");
+
+        Self { issuers: tls.issuers(), handshake_hint, ..self }
     }
 
     /// The parent namespaces, the nearest first; the last one is the root.
@@ -105,10 +107,6 @@ impl Client {
         above
     }
 
-    pub(crate) fn last_handshake(&self) -> Option<(Hello, KeyExchange)> {
-        *self.last_handshake.lock()
-    }
-
     /// Sends a request. Only a 2xx response is a success.
     pub(crate) async fn send(&self, request: &Request) -> Result<Response, VaultError> {
         let response = self.exchange(request).await?;
@@ -119,9 +117,8 @@ impl Client {
     pub(crate) async fn exchange(&self, request: &Request) -> Result<Response, VaultError> {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let mut retries = Retries::start();
-        let mut hellos = Hellos::for_address(&self.address);
         let response = loop {
-            let result = self.send_following_redirect(request, &mut hellos, deadline).await;
+            let result = self.send_following_redirect(request, deadline).await;
             match retries.wait_after(&result) {
                 Some(wait) => tokio::time::sleep(wait).await,
                 None => break result.map_err(|failure| failure.error)?,
@@ -133,6 +130,10 @@ impl Client {
             return Err(VaultError::Unreachable(expects_tls(&self.address)));
         }
 
+        if self.base.scheme() == "https" && crypto::is_misrouted(response.status, &response.body) {
+            return Err(VaultError::Unreachable(classify(&response).problem().followed_by(self.handshake_hint)));
+        }
+
         Ok(response)
     }
 
@@ -140,17 +141,16 @@ impl Client {
     async fn send_following_redirect(
         &self,
         request: &Request,
-        hellos: &mut Hellos<'_>,
         deadline: Instant,
     ) -> Result<Response, Failure> {
         let url = self.base.join(request.path.encoded());
         let url = url.map_err(|_| VaultError::Unreachable("invalid request path".into()))?;
-        let to = match self.send_to_one_node(request, url, hellos, deadline).await? {
+        let to = match self.send_to_one_node(request, url, deadline).await? {
             ResponseOrRedirect::Response(response) => return Ok(response),
             ResponseOrRedirect::Redirect(_, to) => to,
         };
 
-        match self.send_to_one_node(request, to, hellos, deadline).await? {
+        match self.send_to_one_node(request, to, deadline).await? {
             ResponseOrRedirect::Response(response) => Ok(response),
             ResponseOrRedirect::Redirect(_, to) => {
                 Err(VaultError::Redirected(format!("{}, for the second time", host(&to))).into())
@@ -163,10 +163,11 @@ impl Client {
         &self,
         request: &Request,
         url: Url,
-        hellos: &mut Hellos<'_>,
         deadline: Instant,
     ) -> Result<ResponseOrRedirect, Failure> {
-        let (connection, mut result) = self.send_with_fallback(request, &url, hellos, deadline).await?;
+        let connection = self.connections.take().map_err(|error| self.request_error(error))?;
+
+        let mut result = self.send_once(&connection, request, url.clone(), deadline).await;
         if let Ok(ResponseOrRedirect::Redirect(status, to)) = &result {
             // Only 307 and 308 preserve the method POST.
             let keeps_method = matches!(status, 307 | 308) || request.method == Method::GET;
@@ -180,48 +181,6 @@ impl Client {
         let has_worked = matches!(&result, Ok(ResponseOrRedirect::Response(response)) if keeps_connection(response));
         self.connections.release(connection, has_worked);
         result
-    }
-
-    /// After a failed handshake, `retry.rs` decides whether there is another connection. So the fallback adds no time to
-    /// an outage.
-    async fn send_with_fallback(
-        &self,
-        request: &Request,
-        url: &Url,
-        hellos: &mut Hellos<'_>,
-        deadline: Instant,
-    ) -> Result<(Connection, Result<ResponseOrRedirect, Failure>), VaultError> {
-        loop {
-            let wanted = hellos.next();
-            let connection = self.connections.take(wanted).map_err(|error| self.request_error(error))?;
-            let hello = connection.hello;
-
-            let handshake = Handshake::default();
-            let result = handshake.record(self.send_once(&connection, request, url.clone(), deadline)).await;
-            if !handshake.has_sent_hello() {
-                return Ok((connection, result));
-            }
-
-            match &result {
-                Ok(ResponseOrRedirect::Response(response)) if is_misrouted(url, response) => {
-                    if wanted == Hello::Hybrid {
-                        hellos.on_another_server(response.status);
-                        continue;
-                    }
-                }
-                Err(Failure { connect_error: Some(cause), .. }) => _ = hellos.on_failure(hello, cause),
-                // The request's time may have ended during the handshake.
-                Err(_) if !handshake.has_finished() => {}
-                _ => {
-                    *self.last_handshake.lock() = handshake.key_exchange().map(|key_exchange| (hello, key_exchange));
-                    if let Some(warning) = hellos.on_success(hello) {
-                        tracing::warn!("{warning}");
-                    }
-                }
-            }
-
-            return Ok((connection, result));
-        }
     }
 
     async fn send_once(
@@ -257,10 +216,7 @@ impl Client {
             builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
         }
 
-        let response = builder.send().await.map_err(|error| Failure {
-            connect_error: error.is_connect().then(|| causes(&error)),
-            error: self.request_error(error),
-        })?;
+        let response = builder.send().await.map_err(|error| Failure { has_no_connection: error.is_connect(), error: self.request_error(error) })?;
 
         let status = response.status().as_u16();
         if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {
@@ -298,7 +254,10 @@ impl Client {
         if error.is_timeout() && !error.is_connect() {
             return VaultError::TimedOut(self.address.clone());
         }
-        VaultError::Unreachable(no_response(&self.address, &error, &causes(&error), &self.issuers))
+
+        let problem = no_response(&self.address, &error, &causes(&error), &self.issuers);
+        let hint = if crypto::may_be_handshake(&error) { self.handshake_hint } else { "" };
+        VaultError::Unreachable(problem.followed_by(hint))
     }
 
     /// A standby that does not forward requests redirects them to the active node. `sys/health`, which needs no token,
@@ -311,10 +270,6 @@ impl Client {
         };
         matches!(health.status, 472..=474) || health.says_standby()
     }
-}
-
-fn is_misrouted(url: &Url, response: &Response) -> bool {
-    url.scheme() == "https" && is_from_another_server(response.status, response.body.starts_with(b"{"))
 }
 
 fn causes(error: &reqwest::Error) -> String {

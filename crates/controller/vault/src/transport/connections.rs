@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crypto::{ClientConfigs, Hello};
 use parking_lot::Mutex;
 use reqwest::redirect::Policy;
+use rustls::ClientConfig;
 use tokio::time::Instant;
 use wire::addresses::FailedAddresses;
 
@@ -23,7 +23,7 @@ const MAX_IDLE_CONNECTIONS: usize = 64;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) struct Connections {
-    tls: ClientConfigs,
+    tls: ClientConfig,
     proxy: Option<reqwest::Proxy>,
     /// The one that was used last is at the end.
     idle: Mutex<Vec<Connection>>,
@@ -32,22 +32,21 @@ pub(super) struct Connections {
 
 pub(super) struct Connection {
     pub(super) http: reqwest::Client,
-    pub(super) hello: Hello,
     resolver: Resolver,
     last_worked: Option<Instant>,
 }
 
 impl Connections {
     /// Fails if reqwest does not accept the settings.
-    pub(super) fn new(tls: ClientConfigs, proxy: Option<reqwest::Proxy>) -> reqwest::Result<Self> {
+    pub(super) fn new(tls: ClientConfig, proxy: Option<reqwest::Proxy>) -> reqwest::Result<Self> {
         let connections = Self { tls, proxy, idle: Mutex::default(), failed: Arc::default() };
-        connections.take(Hello::Hybrid)?;
+        connections.take()?;
         Ok(connections)
     }
 
-    /// An idle connection, or one that opens with its first request and this hello.
-    pub(super) fn take(&self, hello: Hello) -> reqwest::Result<Connection> {
-        if let Some(connection) = self.take_idle(hello) {
+    /// An idle connection, or one that opens with its first request.
+    pub(super) fn take(&self) -> reqwest::Result<Connection> {
+        if let Some(connection) = self.take_idle() {
             return Ok(connection);
         }
 
@@ -63,24 +62,19 @@ impl Connections {
             .pool_max_idle_per_host(1)
             .pool_idle_timeout(IDLE_TIMEOUT)
             .tcp_nodelay(true)
-            .tls_backend_preconfigured(rustls::ClientConfig::clone(self.tls.get(hello)))
+            .tls_backend_preconfigured(self.tls.clone())
             // `Proxies` decides, not reqwest.
             .no_proxy();
         if let Some(proxy) = &self.proxy {
             builder = builder.proxy(proxy.clone());
         }
 
-        Ok(Connection { http: builder.build()?, hello, resolver, last_worked: None })
+        Ok(Connection { http: builder.build()?, resolver, last_worked: None })
     }
 
-    fn take_idle(&self, hello: Hello) -> Option<Connection> {
+    fn take_idle(&self) -> Option<Connection> {
         let mut idle = self.idle.lock();
         idle.retain(|connection| connection.last_worked.is_some_and(|at| at.elapsed() < IDLE_TIMEOUT));
-
-        // Otherwise a busy connection would outlast the fallback.
-        if hello == Hello::Hybrid {
-            idle.retain(|connection| connection.hello == Hello::Hybrid);
-        }
 
         idle.pop()
     }
@@ -98,25 +92,5 @@ impl Connections {
             // A node has stopped working, and any other idle connection may lead to it too.
             idle.clear();
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::options::Tls;
-    use crate::transport::tls::{Trust, client_config};
-
-    #[tokio::test(start_paused = true)]
-    async fn connection_of_a_fallback_ends_with_it() {
-        let connections = Connections::new(client_config(&Trust::Public, &Tls::default()).unwrap(), None).unwrap();
-        let is_reused = |first, second| {
-            connections.release(connections.take(first).unwrap(), true);
-            connections.take(second).unwrap().last_worked.is_some()
-        };
-
-        assert!(is_reused(Hello::Classical, Hello::Classical));
-        assert!(is_reused(Hello::Hybrid, Hello::Classical));
-        assert!(!is_reused(Hello::Classical, Hello::Hybrid));
     }
 }

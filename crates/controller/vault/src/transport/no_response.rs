@@ -111,8 +111,7 @@ mod tests {
 
     /// The text of the error is misleading on purpose: only its type may decide.
     async fn problem(address: &str) -> Problem {
-        let configs = client_config(&Trust::Public, &Tls::default()).unwrap();
-        let tls = rustls::ClientConfig::clone(configs.get(crypto::Hello::Hybrid));
+        let tls = client_config(&Trust::Public, &Tls::default()).unwrap();
         let client = reqwest::Client::builder().no_proxy().tls_backend_preconfigured(tls).build().unwrap();
         let error = client.get(address).send().await.unwrap_err();
         no_response(address, &error, "expired dns", "a public CA")

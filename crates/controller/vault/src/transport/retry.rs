@@ -30,13 +30,13 @@ const LAG_WAIT: Backoff = Backoff { initial: Duration::from_millis(1500), max: D
 /// A request without a usable response.
 pub(super) struct Failure {
     pub(super) error: VaultError,
-    /// Why there was no connection. Vault has not seen the request then.
-    pub(super) connect_error: Option<String>,
+    /// Vault has not seen the request then.
+    pub(super) has_no_connection: bool,
 }
 
 impl From<VaultError> for Failure {
     fn from(error: VaultError) -> Self {
-        Self { error, connect_error: None }
+        Self { error, has_no_connection: false }
     }
 }
 
@@ -72,7 +72,7 @@ impl Retries {
                 (self.lagging_nodes <= LAG_TRIES).then(|| LAG_WAIT.wait(self.lagging_nodes, rand::random()))
             }
             Ok(response) if response.says_sealed() => self.try_another_node(),
-            Err(Failure { connect_error: Some(_), .. }) => self.try_another_node(),
+            Err(Failure { has_no_connection: true, .. }) => self.try_another_node(),
             _ => None,
         }
     }

@@ -8,7 +8,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crypto::ClientConfigs;
+use rustls::ClientConfig;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -41,7 +41,7 @@ pub(crate) enum Trust<'a> {
 
 /// The TLS configuration for `url`, or `None` for plain http. `bundle` holds the CAs that were loaded, if any are
 /// configured.
-pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<Option<ClientConfigs>, FatalError> {
+pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<Option<ClientConfig>, FatalError> {
     let roots = match (&tls.public_roots, bundle, url.scheme()) {
         (Some(path), None, "https") => Some(read_text(ROOTS, path)?),
         _ => None,
@@ -61,12 +61,12 @@ pub(crate) fn config_for(url: &Url, bundle: Option<&str>, tls: &Tls) -> Result<O
     client_config(&trust, tls).map(Some)
 }
 
-pub(crate) fn client_config(trust: &Trust<'_>, tls: &Tls) -> Result<ClientConfigs, FatalError> {
+pub(crate) fn client_config(trust: &Trust<'_>, tls: &Tls) -> Result<ClientConfig, FatalError> {
     let provider = Arc::new(provider());
     let verifier = verifier(trust, tls.server_name.as_deref(), &provider)?;
     let certificate = tls.client.as_ref().map(|client| certified_key(client, &provider)).transpose()?;
 
-    ClientConfigs::new(&provider, verifier, certificate).map_err(|cause| FatalError::Client(cause.to_string()))
+    tls.key_exchange.client_config(verifier, certificate).map_err(|cause| FatalError::Client(cause.to_string()))
 }
 
 fn certified_key(client: &ClientCertificate, provider: &CryptoProvider) -> Result<CertifiedKey, FatalError> {

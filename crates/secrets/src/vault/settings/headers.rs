@@ -12,11 +12,7 @@ use crate::error::{Cause, Error};
 impl Settings<'_> {
     pub(super) fn headers(&self, token: &[u8], namespace: &str) -> Result<HeaderMap, Error> {
         let mut headers = match self.get("HEADERS").map(Zeroizing::new) {
-            Some(json) => parse(&json).unwrap_or_else(|cause| {
-                // 0.7.0 works with any value, so this is no error.
-                eprintln!("Warning: VAULT_HEADERS is ignored: {cause}.");
-                HeaderMap::new()
-            }),
+            Some(json) => parse(&json).map_err(|cause| Error::VaultSetting("VAULT_HEADERS", cause))?,
             None => HeaderMap::new(),
         };
 

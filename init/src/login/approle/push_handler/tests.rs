@@ -15,6 +15,7 @@ fn push(ttl_secs: i64) -> Push {
         pod_uid: None,
         namespace: None,
         vault_server_name: None,
+        vault_key_exchange: None,
         vault_index: None,
         verify_token: false,
     }

@@ -124,6 +124,7 @@ impl SecretIssuer for Port {
             ca_bundle: None,
             namespace: None,
             server_name: None,
+            key_exchange: None,
         })
     }
 }

@@ -77,6 +77,7 @@ impl SecretIssuer for TestEnv {
             ca_bundle: None,
             namespace: None,
             server_name: None,
+            key_exchange: None,
         })
     }
 }

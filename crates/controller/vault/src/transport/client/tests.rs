@@ -185,7 +185,11 @@ async fn redirect_on_the_same_host_is_followed_once() {
 #[tokio::test]
 async fn proxy_is_used_except_for_no_proxy() {
     let proxy = FakeVault::start(|_| Reply::new(200, "{}")).await;
-    let proxies = Proxies { http: Some(proxy.url.clone()), https: None, none_for: wire::NoProxy::parse("inside.test") };
+    let proxies = Proxies::read(|name| match name {
+        "HTTP_PROXY" => Some(proxy.url.clone()),
+        "NO_PROXY" => Some("inside.test".to_owned()),
+        _ => None,
+    });
     let ask = async |address: &str| {
         let client = Client::new(&Url::parse(address).unwrap(), None, None, &proxies).unwrap();
         client.send(&mk_lookup()).await

@@ -11,7 +11,7 @@ use super::*;
 use crate::test_support::fake_vault::{FakeVault, Reply, Rig, errors, mk_request};
 use crate::transport::client::Client;
 use crate::transport::http_status::is_refusal;
-use crate::transport::proxies::Proxies;
+use wire::proxies::Proxies;
 use crate::transport::request::{ApiPath, Empty, Request};
 use delivery::ports::SecretIssuer as _;
 

@@ -8,7 +8,7 @@ use url::Url;
 use super::*;
 use crate::test_support::fake_vault::{FakeVault, Reply};
 use crate::transport::client::Client;
-use crate::transport::proxies::Proxies;
+use wire::proxies::Proxies;
 use crate::transport::request::{ApiPath, Request};
 use domain::vault_error::VaultError;
 
