@@ -22,7 +22,7 @@ testbed::cases! {
     ApiServer: the_notes_warn_without_enforced_bindings = notes,
 }
 
-const TEAMS: &str = "--values=cases/teams.yaml";
+const TEAMS: &str = "--values=values/team-bindings.yaml";
 const ONE_BINDING: &str = "--set=bindings[0].name=a,bindings[0].approles={a},bindings[0].namespaces={a}";
 
 fn bindings() -> Result<()> {
@@ -86,13 +86,13 @@ fn allows(rules: &Rules, namespace: &str, role: &str) -> bool {
 }
 
 fn required() -> Result<()> {
-    for entry in std::fs::read_dir(chart().join("cases"))? {
+    for entry in std::fs::read_dir(chart().join("values"))? {
         let path = entry?.path();
         let values: Value = serde_yaml::from_str(&std::fs::read_to_string(&path)?)?;
         ensure!(values["bindings"].is_null() || values["bindingsRequired"] == true, "{}", path.display());
     }
 
-    let sample = "--values=cases/sample.yaml";
+    let sample = "--values=values/static-token-trial.yaml";
     ensure!(allows(&rules(&[sample])?, "default", "sample-app"));
 
     for values in [

@@ -37,18 +37,6 @@ const COPIES: [(&str, &str); 4] = [
     ("sample-app/token/deployment.yaml", "examples/sample-app.yaml"),
 ];
 
-/// The released names of the values files in `cases/`, and their sources in `values/`.
-const RELEASED_VALUES: [(&str, &str); 8] = [
-    ("cert-manager", "cert-manager"),
-    ("external-ca", "static-token-external-ca"),
-    ("gitops", "recommended"),
-    ("production", "static-token"),
-    ("sample", "static-token-trial"),
-    ("service-account", "no-controller"),
-    ("teams", "team-bindings"),
-    ("trial", "trial"),
-];
-
 const POLICIES: &str = "../crates/admission-policies/injection";
 
 testbed::cases! {
@@ -91,10 +79,6 @@ fn same_copies() -> Result<()> {
     let policies = policies.iter().map(|(source, copy)| (source.as_str(), copy.as_str()));
     for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(policies).chain(COPIES) {
         same_copy(&deploy().join(source), copy)?;
-    }
-
-    for (released, source) in RELEASED_VALUES {
-        same_copy(&chart().join(format!("values/{source}.yaml")), &format!("cases/{released}.yaml"))?;
     }
 
     let root = chart().canonicalize()?;

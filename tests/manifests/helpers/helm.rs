@@ -9,8 +9,8 @@ use support::installation::controller::documents;
 use support::paths::repository;
 use testbed::Testbed;
 
-pub(crate) const PRODUCTION: &str = "--values=cases/production.yaml";
-pub(crate) const EXTERNAL_CA: &str = "--values=cases/external-ca.yaml";
+pub(crate) const PRODUCTION: &str = "--values=values/static-token.yaml";
+pub(crate) const EXTERNAL_CA: &str = "--values=values/static-token-external-ca.yaml";
 pub(crate) const MONITORING: &str =
     "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 
