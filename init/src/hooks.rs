@@ -1,12 +1,10 @@
 //! The command `ready`, which the kubelet runs in the container of `keep`: as a readiness probe, and as a `preStop` hook.
 //!
-//! The hook is an option of `ready`, because an older image ignores options. With an unknown command it would log in again.
-//!
 //! | option | expired variables count |
 //! |---|---|
 //! | none | never |
-//! | `--variables` | always. An older image reads only the first option |
-//! | `--follow-controller` | while the controller cannot restart the pod. Until it has answered, the other option decides |
+//! | `--variables` | always |
+//! | `--follow-controller` | once it is known that the controller cannot restart the pod |
 
 use std::fs::File;
 use std::io;
@@ -48,16 +46,11 @@ fn has(options: &[String], name: &str) -> bool {
 
 /// Returns `None` if an expired variable does not make the pod unready.
 fn variable_remedy(options: &[String], directory: &Path) -> Option<&'static str> {
-    let by_default = has(options, "--variables");
-    if !has(options, "--follow-controller") {
-        return by_default.then_some(ADD_ON_CHANGE);
+    if has(options, "--follow-controller") {
+        return (keep::read_restartable(directory) == Restartable::No).then_some(DELETE_POD);
     }
 
-    match keep::read_restartable(directory) {
-        Restartable::Yes => None,
-        Restartable::No => Some(DELETE_POD),
-        _ => by_default.then_some(DELETE_POD),
-    }
+    has(options, "--variables").then_some(ADD_ON_CHANGE)
 }
 
 /// A sidecar gets SIGTERM only after the application has exited, but its hook runs as soon as the pod is deleted.

@@ -105,7 +105,6 @@ The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values`
   "imagePullPolicy" $image.pullPolicy
   "imagePullSecrets" ($values.imagePullSecrets | default list)
   "resources" ($values.resources | default $resources)
-  "restartsRollouts" (and (.root.Values.restarts).enabled (.root.Values.restarts).rollouts | default false)
   "securityContext" ($values.securityContext | default dict)
   "unresolvedReferences" ($values.unresolvedReferences | default "warn") -}}
 {{- range $key, $value := .settings }}{{ $_ := set $settings $key $value }}{{ end -}}

@@ -2,9 +2,9 @@
 # The source is in crates/admission-policies/injection/, and the chart has a generated copy.
 #
 # The chart and the command put their settings in front of the variables: audience, caConfigMap, calls, env, image,
-# imagePullPolicy, imagePullSecrets, resources, restartsRollouts, roleIdConfigMap, securityContext, unresolvedReferences,
-# validation and watched. They append the files in mutating/, which continue the list of variables. For the label
-# vault-role, the chart replaces the selector and 0-login.yaml with the files in policies/.
+# imagePullPolicy, imagePullSecrets, resources, roleIdConfigMap, securityContext, unresolvedReferences, validation and
+# watched. They append the files in mutating/, which continue the list of variables. For the label vault-role, the chart
+# replaces the selector and 0-login.yaml with the files in policies/.
 #
 # The CEL of Kubernetes 1.34 has no `flatten`. All values in a literal must have one type, which is why there is `dyn`.
 # `[a, b].transformMapEntry(i, part, part)` merges the maps a and b, and `[a].map(name, b)[0]` lets b refer to a as `name`.

@@ -121,21 +121,17 @@ sandboxed_test!(expired_variable_counts_while_no_restart_can_come, async {
     rig.controller.report(ACCEPTED).await;
     while keep.exec(&["ready", "--variables"]).await.code == Some(0) {}
 
-    // Each row has an answer, and the exit codes without and with --variables.
-    for (head, codes) in [
-        (format!("{HEADER} unknown"), [0, 8]),
-        (format!("{HEADER} no"), [8, 8]),
-        (format!("{HEADER} unknown"), [8, 8]),
-        (format!("{HEADER} yes"), [0, 0]),
-    ] {
+    for (answer, code) in [("unknown", 0), ("no", 8), ("unknown", 8), ("yes", 0)] {
+        let head = format!("{HEADER} {answer}");
+
         // A changed report comes at once, and only after `keep` has handled the earlier answer.
         rig.set(DELETED);
         while !rig.controller.report(&head).await.contains("failure") {}
         rig.set(0);
         while rig.controller.report(&head).await.contains("failure") {}
 
-        assert_eq!(keep.exec(&["ready", FOLLOW]).await.code, Some(codes[0]), "{head}");
-        assert_eq!(keep.exec(&["ready", "--variables", FOLLOW]).await.code, Some(codes[1]), "{head}");
+        assert_eq!(keep.exec(&["ready", FOLLOW]).await.code, Some(code), "{head}");
+        assert_eq!(keep.exec(&["ready", "--variables"]).await.code, Some(8), "{head}");
         assert_eq!(keep.exec(&["ready"]).await.code, Some(0), "{head}");
     }
 });

@@ -12,18 +12,12 @@ pub(super) async fn stay_ready(bed: &Testbed) -> Result<()> {
     let mut of_rollout = other.clone();
     of_rollout["metadata"]["labels"]["rollouts-pod-template-hash"] = json!("1");
 
-    for is_restarted in [false, true] {
-        let values = format!("--set=calls.enabled=true,restarts.enabled=true,restarts.rollouts={is_restarted}");
-        with_release(bed, &format!("rollouts-{is_restarted}"), &[&values], async |release| {
-            for (pod, is_checked) in [(&other, true), (&of_rollout, !is_restarted)] {
-                let stored = release.accepted(pod).await?.to_string();
-                ensure!(stored.contains("--variables") == is_checked, "{values}: {stored}");
-                ensure!(stored.contains("--follow-controller") == (*pod == of_rollout), "{values}: {stored}");
-            }
-            Ok(())
-        })
-        .await?;
-    }
-
-    Ok(())
+    with_release(bed, "rollouts", &["--set=calls.enabled=true,restarts.enabled=true"], async |release| {
+        for (pod, option) in [(&other, "--variables"), (&of_rollout, "--follow-controller")] {
+            let stored = release.accepted(pod).await?.to_string();
+            ensure!(stored.contains(&format!(r#""ready","{option}"]"#)), "{stored}");
+        }
+        Ok(())
+    })
+    .await
 }

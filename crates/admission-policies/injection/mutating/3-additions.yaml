@@ -241,14 +241,12 @@
           variables.objectMounts)
       }
   # Only a new pod gets new variables. A StatefulSet with OrderedReady and an Argo Rollout replace none while all are unready.
-  # So their probe follows the controller, and --variables is only for an older image or controller: see init/src/hooks.rs.
-  - name: readinessOptions
+  # So their probe follows the controller: see init/src/hooks.rs.
+  - name: followsController
     expression: |-
-      variables.onChange != 'restart' ? ['--variables']
-      : object.metadata.?ownerReferences.orValue([]).exists(owner,
-          owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet') ? ['--follow-controller']
-      : !('rollouts-pod-template-hash' in object.metadata.labels) ? ['--variables']
-      : variables.restartsRollouts ? ['--follow-controller'] : ['--variables', '--follow-controller']
+      variables.onChange == 'restart' && ('rollouts-pod-template-hash' in object.metadata.labels ||
+        object.metadata.?ownerReferences.orValue([]).exists(owner,
+          owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet'))
   - name: initContainers
     expression: |-
       (
@@ -258,7 +256,9 @@
           'args': dyn(['keep']),
           'restartPolicy': dyn('Always'),
           ?'readinessProbe': !variables.hasReadiness ? optional.none() : optional.of(dyn({
-            'exec': dyn({'command': ['/kubernetes-vault-init', 'ready'] + variables.readinessOptions}),
+            'exec': dyn({'command': [
+              '/kubernetes-vault-init', 'ready', variables.followsController ? '--follow-controller' : '--variables'
+            ]}),
             'periodSeconds': dyn(5),
             'timeoutSeconds': dyn(5)
           })),

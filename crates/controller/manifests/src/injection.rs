@@ -25,7 +25,6 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("imagePullPolicy", double_quoted("IfNotPresent")),
         ("imagePullSecrets", "[]".to_owned()),
         ("resources", RESOURCES.to_owned()),
-        ("restartsRollouts", "false".to_owned()),
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
         ("securityContext", "{}".to_owned()),
         ("unresolvedReferences", double_quoted("warn")),

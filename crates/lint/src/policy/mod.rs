@@ -128,7 +128,6 @@ fn settings(label: &str, marker: &str) -> Json {
         "loginAudience": "",
         "marker": marker,
         "resources": {},
-        "restartsRollouts": false,
         "roleIdConfigMap": "kubernetes-vault-role-ids",
         "securityContext": {},
         "unresolvedReferences": "warn",
