@@ -47,7 +47,7 @@
 {{- include "kubernetes-vault.checkBindings" . -}}
 {{- $config := include "kubernetes-vault.lowerConfig" . | fromJson -}}
 {{- $metrics := $config.prometheus.tls | default dict -}}
-{{- $mount := .Values.vault.pkiMount | default "pki" | lower -}}
+{{- $mount := .Values.vault.pkiMount | lower -}}
 {{- if not (has $mount (list "pki" $metrics.vaultcertbackend (($config.raft).tls).vaultcertbackend)) -}}
 {{- fail "vault.pkiMount has no effect, because no certificate comes from that mount: add values/static-token.yaml, or remove this value" -}}
 {{- end -}}
@@ -55,18 +55,18 @@
 {{- if and (or .Values.networkPolicy.extraIngress .Values.networkPolicy.extraEgress) (not .Values.networkPolicy.enabled) -}}
 {{- fail "networkPolicy: extraIngress and extraEgress have no effect; set networkPolicy.enabled=true, or remove them" -}}
 {{- end -}}
-{{- range $key, $image := dict "image" .Values.image "injection.image" ((.Values.injection).image | default dict) -}}
+{{- range $key, $image := dict "image" .Values.image "injection.image" .Values.injection.image -}}
 {{- if and $image.digest $image.tag (ne $image.tag $.Chart.AppVersion) -}}
 {{- fail (printf "%[1]s.tag has no effect together with %[1]s.digest, which a packaged chart sets: add --set %[1]s.digest= to use the tag, or remove the tag" $key) -}}
 {{- end -}}
 {{- end -}}
 {{- if include "kubernetes-vault.hasController" . -}}
 {{- include "kubernetes-vault.checkOwners" . -}}
-{{- else if not (or (.Values.serviceAccountLogin).enabled (.Values.watcher).enabled) -}}
+{{- else if not (or .Values.serviceAccountLogin.enabled .Values.watcher.enabled) -}}
 {{- fail "controller.enabled=false leaves nothing to install: set serviceAccountLogin.enabled=true" -}}
 {{- else -}}
 {{- range $key := list "calls" "injection" "restarts" -}}
-{{- if (get $.Values $key | default dict).enabled -}}
+{{- if (get $.Values $key).enabled -}}
 {{- fail (printf "%s.enabled needs the controller: set it to false, or set controller.enabled=true" $key) -}}
 {{- end -}}
 {{- end -}}

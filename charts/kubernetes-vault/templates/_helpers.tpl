@@ -1,5 +1,5 @@
-{{/* `helm upgrade --reuse-values` ignores this chart's values.yaml. So a value that an earlier chart lacks may be
-missing, together with its parent. */}}
+{{/* `helm upgrade --reuse-values` ignores this chart's values.yaml. So a value that the last release lacks may be
+missing, together with its parent. values.schema.json requires each older one that the templates cannot do without. */}}
 
 {{/* Never change the selector: Kubernetes rejects that for an existing StatefulSet. */}}
 {{- define "kubernetes-vault.selector" -}}
@@ -33,7 +33,7 @@ annotations:
 
 {{/* Empty for an installation that has only policies. */}}
 {{- define "kubernetes-vault.hasController" -}}
-{{- if ne (toString (.Values.controller).enabled) "false" }}true{{ end -}}
+{{- if .Values.controller.enabled }}true{{ end -}}
 {{- end }}
 
 {{/* The value of VAULT_TLS_KEY_EXCHANGE, or empty for the default. */}}
@@ -47,7 +47,7 @@ annotations:
 
 {{/* From the root and "addr" or "token": the name of that key in the Secret. */}}
 {{- define "kubernetes-vault.secretKey" -}}
-{{- get ((first .).Values.vault.secretKeys | default dict) (last .) | default (last .) -}}
+{{- get (first .).Values.vault.secretKeys (last .) -}}
 {{- end }}
 
 {{- define "kubernetes-vault.priorityClass" -}}
@@ -76,8 +76,8 @@ annotations:
 {{/* The values whose image is not that of image.yaml, or has another version as its tag. Any other tag says nothing. */}}
 {{- define "kubernetes-vault.otherImages" -}}
 {{- $built := .Files.Get "image.yaml" | fromYaml -}}
-{{- $images := dict "injection.image" (list (.Values.injection).image ($built.injection).image) -}}
-{{- if or (include "kubernetes-vault.hasController" .) (.Values.watcher).enabled -}}
+{{- $images := dict "injection.image" (list .Values.injection.image ($built.injection).image) -}}
+{{- if or (include "kubernetes-vault.hasController" .) .Values.watcher.enabled -}}
 {{- $_ := set $images "image" (list .Values.image $built.image) -}}
 {{- end -}}
 
@@ -109,11 +109,11 @@ annotations:
   "watchNamespace" .Values.watchNamespace
   "serviceNamespace" .Release.Namespace
   "service" .Values.fullnameOverride) -}}
-{{- range $key, $value := (.Values.caConfigMap).labels -}}
+{{- range $key, $value := .Values.caConfigMap.labels -}}
 {{- $labels := append ($own.kubernetes.caConfigMapLabels | default list) (printf "%s=%s" $key $value) -}}
 {{- $_ := set $own.kubernetes "caConfigMapLabels" $labels -}}
 {{- end -}}
-{{- if eq (toString (.Values.injection).missingLabel) "ignore" -}}
+{{- if eq .Values.injection.missingLabel "ignore" -}}
 {{- $_ := set $own.kubernetes "ignoreMissingLabel" true -}}
 {{- end -}}
 {{- if include "kubernetes-vault.bindings" . -}}
@@ -122,12 +122,11 @@ annotations:
 {{- if .Values.calls.enabled -}}
 {{- $_ := set $own "calls" (dict "address" ":45680") -}}
 {{- end -}}
-{{- if (.Values.restarts).enabled -}}
-{{- /* A controller before 0.7.0 does not know the key `rollouts`. */ -}}
-{{- $_ := set $own "restarts" (.Values.restarts.rollouts | empty | ternary (omit .Values.restarts "rollouts") .Values.restarts) -}}
+{{- if .Values.restarts.enabled -}}
+{{- $_ := set $own "restarts" .Values.restarts -}}
 {{- end -}}
 {{- $config := mergeOverwrite $own (deepCopy .Values.config) -}}
-{{- $mount := .Values.vault.pkiMount | default "pki" -}}
+{{- $mount := .Values.vault.pkiMount -}}
 {{- range $tls := list ($config.raft).tls $config.prometheus.tls -}}
 {{- if eq (toString ($tls).vaultCertBackend) "pki" -}}
 {{- $_ := set $tls "vaultCertBackend" $mount -}}

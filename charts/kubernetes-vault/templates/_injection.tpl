@@ -33,7 +33,7 @@ request.namespace == {{ lower .Values.watchNamespace | printf "%+q" }}
 {{/* The version of MutatingAdmissionPolicy. Helm knows kinds, such as v1/Pod, only if it has asked a cluster. */}}
 {{- define "kubernetes-vault.injectionVersion" -}}
 {{- $apis := .Capabilities.APIVersions -}}
-{{- $given := (.Values.injection).apiVersion | default "" | trimPrefix "admissionregistration.k8s.io/" -}}
+{{- $given := .Values.injection.apiVersion | default "" | trimPrefix "admissionregistration.k8s.io/" -}}
 {{- $found := "" -}}
 {{- range $given | empty | ternary (list "v1beta1" "v1") (list $given) -}}
 {{- if $apis.Has (printf "admissionregistration.k8s.io/%s/MutatingAdmissionPolicy" .) }}{{ $found = . }}{{ end -}}
@@ -41,7 +41,7 @@ request.namespace == {{ lower .Values.watchNamespace | printf "%+q" }}
 {{- if or $found (and $given (not ($apis.Has "v1/Pod"))) -}}
 {{- $found | default $given -}}
 {{- else if $apis.Has "v1/Pod" -}}
-{{- $value := ((.Values.injection).enabled | default false) | ternary "injection.enabled" "serviceAccountLogin.injection" -}}
+{{- $value := .Values.injection.enabled | ternary "injection.enabled" "serviceAccountLogin.injection" -}}
 {{- fail (printf "%[1]s: this cluster has no MutatingAdmissionPolicy %[2]s. v1 needs Kubernetes 1.36, and v1beta1 needs 1.34 with its feature gate. Correct injection.apiVersion, or set %[1]s=false and use the Kustomize component: docs/annotations.md" $value ($given | default "API")) -}}
 {{- else if semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version -}}
 v1
@@ -92,21 +92,18 @@ spec:
 kubernetes-vault://{{ .Release.Namespace }}/{{ .Values.fullnameOverride }}
 {{- end }}
 
-{{/* The mutating policy of a label. From `root`, `name`, `login` (a file), `overrides` and more `settings`.
-The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values` from a chart without them. */}}
+{{/* The mutating policy of a label. From `root`, `name`, `login` (a file), `overrides` and more `settings`. */}}
 {{- define "kubernetes-vault.mutatingPolicy" -}}
-{{- $values := .root.Values.injection | default dict -}}
-{{- $image := merge (deepCopy ($values.image | default dict)) (dict "repository" "localhost/kubernetes-vault/init" "pullPolicy" "IfNotPresent") -}}
-{{- $resources := dict "requests" (dict "cpu" "10m" "memory" "8Mi") "limits" (dict "cpu" "250m" "memory" "64Mi") -}}
+{{- $values := .root.Values.injection -}}
 {{- $settings := dict
   "audience" (include "kubernetes-vault.audience" .root)
   "caConfigMap" (printf "%s-ca" .root.Values.fullnameOverride)
-  "image" (include "kubernetes-vault.image" (dict "root" .root "image" $image))
-  "imagePullPolicy" $image.pullPolicy
+  "image" (include "kubernetes-vault.image" (dict "root" .root "image" $values.image))
+  "imagePullPolicy" $values.image.pullPolicy
   "imagePullSecrets" ($values.imagePullSecrets | default list)
-  "resources" ($values.resources | default $resources)
+  "resources" $values.resources
   "securityContext" ($values.securityContext | default dict)
-  "unresolvedReferences" ($values.unresolvedReferences | default "warn") -}}
+  "unresolvedReferences" $values.unresolvedReferences -}}
 {{- range $key, $value := .settings }}{{ $_ := set $settings $key $value }}{{ end -}}
 {{- with include "kubernetes-vault.keyExchange" .root -}}
 {{- /* First, because the last definition counts. */ -}}

@@ -2,7 +2,7 @@
 {{- define "kubernetes-vault.scraperSecret" -}}
 {{- if .Values.serviceMonitor.tlsSecret -}}
 {{- .Values.serviceMonitor.tlsSecret -}}
-{{- else if (.Values.serviceMonitor.certManager).enabled -}}
+{{- else if .Values.serviceMonitor.certManager.enabled -}}
 {{- .Values.fullnameOverride }}-scraper
 {{- end -}}
 {{- end }}
@@ -36,7 +36,7 @@ scrapeTimeout: {{ . }}
 
 {{- define "kubernetes-vault.checkServiceMonitor" -}}
 {{- $monitor := .Values.serviceMonitor -}}
-{{- $certManager := $monitor.certManager | default dict -}}
+{{- $certManager := $monitor.certManager -}}
 {{- if $monitor.enabled -}}
 {{- $metrics := (include "kubernetes-vault.lowerConfig" . | fromJson).prometheus.tls | default dict -}}
 {{- if not (or $metrics.certfile $metrics.vaultcertbackend) -}}

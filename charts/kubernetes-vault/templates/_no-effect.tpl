@@ -5,7 +5,7 @@
 
 {{- $off := list -}}
 {{- if not .hasApproles }}{{ $off = append $off "vault-approle" }}{{ end -}}
-{{- if not (.root.Values.serviceAccountLogin).enabled }}{{ $off = append $off "vault-role" }}{{ end -}}
+{{- if not .root.Values.serviceAccountLogin.enabled }}{{ $off = append $off "vault-role" }}{{ end -}}
 
 {{- /* A selector has no "or", so each label has its own binding. The first rule is that for pods. */ -}}
 {{- $bindings := dict -}}
@@ -24,5 +24,5 @@
   "files" (list $file "policies/proxy-variables.yaml")
   "binding" (dict "validationActions" (list "Warn") "matchResources" $workloads)
   "moreBindings" $bindings
-  "settings" (dict "loginsOff" $off "loginsOfOthers" ((.root.Values.injection).loginsOfOthers | default list))) -}}
+  "settings" (dict "loginsOff" $off "loginsOfOthers" (.root.Values.injection.loginsOfOthers | default list))) -}}
 {{- end }}

@@ -1,5 +1,3 @@
-{{/* The defaults of values.yaml are repeated here, for `helm upgrade --reuse-values` from a chart without them. */}}
-
 {{/* The controller's Service, peers, budget and policies select by the name label, so the watcher has another name. */}}
 {{- define "kubernetes-vault.watcher.name" -}}
 {{ .Values.fullnameOverride }}-watcher
@@ -56,15 +54,15 @@ Helm's user may lack the permission to read namespaces, so only one whose Role i
 
 {{/* The auth mount: that of the controller, or else that of the pods, or else that of vault/install.sh. */}}
 {{- define "kubernetes-vault.watcher.mount" -}}
-{{- $login := .Values.serviceAccountLogin | default dict -}}
-{{- $ofPods := and $login.enabled ($login.mount | default "kubernetes") -}}
+{{- $login := .Values.serviceAccountLogin -}}
+{{- $ofPods := and $login.enabled $login.mount -}}
 {{- $ofController := ((.Values.config.vault).kubernetesAuth).mount -}}
-{{- coalesce (.Values.watcher.vault).mount $ofController $ofPods "kubernetes-vault-jwt" -}}
+{{- coalesce .Values.watcher.vault.mount $ofController $ofPods "kubernetes-vault-jwt" -}}
 {{- end }}
 
 {{/* The name of the ConfigMap with Vault's CA, if the watcher needs the one that the pods use. */}}
 {{- define "kubernetes-vault.watcher.caConfigMap" -}}
-{{- if not .Values.vault.caCert }}{{ ((.Values.serviceAccountLogin).caConfigMap).name }}{{ end -}}
+{{- if not .Values.vault.caCert }}{{ .Values.serviceAccountLogin.caConfigMap.name }}{{ end -}}
 {{- end }}
 
 {{- define "kubernetes-vault.watcher.env" -}}

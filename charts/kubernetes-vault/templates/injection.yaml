@@ -1,4 +1,4 @@
-{{- $values := .Values.injection | default dict -}}
+{{- $values := .Values.injection -}}
 {{- $validation := ($values.validation).enabled -}}
 {{- if kindIs "invalid" $validation }}{{ $validation = $values.enabled }}{{ end -}}
 
@@ -13,7 +13,7 @@
   "settings" (dict
     "calls" (.Values.calls.enabled | default false)
     "env" ($values.env | default list)
-    "roleIdConfigMap" ($values.roleIdConfigMap | default "kubernetes-vault-role-ids")
+    "roleIdConfigMap" $values.roleIdConfigMap
     "validation" $validation)) -}}
 {{- end -}}
 

@@ -44,7 +44,7 @@ spec:
     {{- end }}
 {{- end }}
 {{- end }}
-{{- if (.Values.watcher).enabled }}
+{{- if .Values.watcher.enabled }}
 ---
 apiVersion: security.istio.io/v1
 kind: PeerAuthentication

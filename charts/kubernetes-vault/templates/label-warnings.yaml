@@ -1,8 +1,8 @@
-{{- $values := .Values.injection | default dict -}}
-{{- $action := $values.labelRemoval | default "warn" -}}
+{{- $values := .Values.injection -}}
+{{- $action := $values.labelRemoval -}}
 {{- $validation := ($values.validation).enabled -}}
 {{- if kindIs "invalid" $validation }}{{ $validation = $values.enabled }}{{ end -}}
-{{- $hasValidatingPolicy := or $validation (.Values.serviceAccountLogin).enabled -}}
+{{- $hasValidatingPolicy := or $validation .Values.serviceAccountLogin.enabled -}}
 
 {{- /* Only `refuse` adds a validating policy to an installation that has none. */ -}}
 {{- if or (eq $action "refuse") (and (eq $action "warn") $hasValidatingPolicy) -}}
@@ -16,7 +16,7 @@
   "settings" dict) -}}
 {{- end }}
 
-{{- if and $hasValidatingPolicy (eq ($values.missingLabel | default "warn") "warn") -}}
+{{- if and $hasValidatingPolicy (eq $values.missingLabel "warn") -}}
 {{- include "kubernetes-vault.policy" (dict
   "root" .
   "kind" "ValidatingAdmissionPolicy"

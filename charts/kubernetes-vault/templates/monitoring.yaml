@@ -27,7 +27,7 @@ spec:
       {{- end }}
       {{- include "kubernetes-vault.scrapeOptions" . | nindent 6 }}
 {{- end }}
-{{- if ($monitor.certManager).enabled }}
+{{- if $monitor.certManager.enabled }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -58,7 +58,7 @@ spec:
   {{- include "kubernetes-vault.rules" (list . "monitoring/rules.yaml") | nindent 2 }}
 {{- end }}
 {{- end }}
-{{- if and .Values.grafanaDashboard.enabled (or (include "kubernetes-vault.hasController" .) (.Values.watcher).enabled) }}
+{{- if and .Values.grafanaDashboard.enabled (or (include "kubernetes-vault.hasController" .) .Values.watcher.enabled) }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -19,7 +19,7 @@ metadata:
     (dict "apiGroups" (list "events.k8s.io") "resources" (list "events") "verbs" (list "create" "patch"))
     (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-ca" $name))
       "verbs" (list "create" "patch" "list" "watch"))) }}
-{{- if (.Values.restarts).enabled }}
+{{- if .Values.restarts.enabled }}
 {{- $_ := set $pods "rules" (concat $pods.rules (list
   (dict "apiGroups" (list "apps") "resources" (list "replicasets") "verbs" (list "get"))
   (dict "apiGroups" (list "apps") "resources" (list "daemonsets" "deployments" "statefulsets") "verbs" (list "get" "patch")))) }}

@@ -1,21 +1,21 @@
-{{- $values := .Values.serviceAccountLogin | default dict -}}
+{{- $values := .Values.serviceAccountLogin -}}
 {{- if $values.enabled -}}
 {{- $match := .Files.Get "policies/service-account-match.yaml" | fromYaml -}}
 
-{{- if ne (toString $values.injection) "false" -}}
+{{- if $values.injection -}}
 {{- if eq ($values.audience | default "") (include "kubernetes-vault.audience" .) -}}
 {{- fail "serviceAccountLogin.audience is that of the controller, which could then log in as any pod: use another one" -}}
 {{- end -}}
-{{- $variables := dict "VAULT_ADDR" .Values.vault.addr "VAULT_AUTH_MOUNT" ($values.mount | default "kubernetes") -}}
+{{- $variables := dict "VAULT_ADDR" .Values.vault.addr "VAULT_AUTH_MOUNT" $values.mount -}}
 {{- $sources := list -}}
-{{- with ($values.caConfigMap).name -}}
-{{- $item := dict "key" ($values.caConfigMap.key | default "ca.crt") "path" "vault-ca.crt" -}}
+{{- with $values.caConfigMap.name -}}
+{{- $item := dict "key" $values.caConfigMap.key "path" "vault-ca.crt" -}}
 {{- $sources = list (dict "configMap" (dict "name" . "items" (list $item))) -}}
 {{- $_ := set $variables "VAULT_CACERT" "/var/run/secrets/vault-login/vault-ca.crt" -}}
 {{- else -}}
 {{- $_ := set $variables "VAULT_CACERT_BYTES" (.Values.vault.caCert | replace "$" "$$") -}}
 {{- end -}}
-{{- $env := (.Values.injection).env | default list -}}
+{{- $env := .Values.injection.env | default list -}}
 {{- range $env }}{{ $_ := unset $variables .name }}{{ end -}}
 {{- if and (hasKey $variables "VAULT_ADDR") (not .Values.vault.addr) -}}
 {{- fail "vault.addr is missing: with serviceAccountLogin.enabled, pods connect to Vault by themselves, and need its address" -}}

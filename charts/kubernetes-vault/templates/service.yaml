@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "kubernetes-vault.metadata" (dict "root" . "annotations" (.Values.service).annotations) | nindent 2 }}
+  {{- include "kubernetes-vault.metadata" (dict "root" . "annotations" .Values.service.annotations) | nindent 2 }}
 spec:
   clusterIP: None
   # Replicas find each other before they are ready.

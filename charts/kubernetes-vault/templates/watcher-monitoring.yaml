@@ -1,4 +1,4 @@
-{{- if (.Values.watcher).enabled }}
+{{- if .Values.watcher.enabled }}
 {{- $monitor := .Values.serviceMonitor }}
 {{- if $monitor.enabled }}
 apiVersion: monitoring.coreos.com/v1

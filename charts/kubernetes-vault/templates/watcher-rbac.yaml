@@ -1,4 +1,4 @@
-{{- if (.Values.watcher).enabled }}
+{{- if .Values.watcher.enabled }}
 {{- $name := include "kubernetes-vault.watcher.name" . }}
 apiVersion: v1
 kind: ServiceAccount

@@ -1,4 +1,4 @@
-{{- if (.Values.watcher).enabled }}
+{{- if .Values.watcher.enabled }}
 {{- $values := .Values.watcher }}
 {{- $namespaces := include "kubernetes-vault.watcher.namespaces" . }}
 apiVersion: apps/v1
@@ -36,15 +36,11 @@ spec:
             - --listen=:9090
             - {{ eq $namespaces "*" | ternary "--all-namespaces" (print "--namespaces=" $namespaces) }}
             - --vault-auth-mount={{ include "kubernetes-vault.watcher.mount" . }}
-            - {{ print "--vault-role=" (($values.vault).role | default "kubernetes-vault-watcher") | quote }}
-            - --vault-requests-per-second={{ ($values.vault).requestsPerSecond | default 20 | int }}
+            - {{ print "--vault-role=" $values.vault.role | quote }}
+            - --vault-requests-per-second={{ $values.vault.requestsPerSecond | int }}
             {{- if $values.refresh }}
             - --refresh
-            {{- /* An older image does not know this option. */}}
-            {{- $interval := $values.refreshIntervalSeconds | default 5 | int }}
-            {{- if ne $interval 5 }}
-            - --refresh-interval-seconds={{ $interval }}
-            {{- end }}
+            - --refresh-interval-seconds={{ int $values.refreshIntervalSeconds }}
             {{- with $values.refreshSelector }}
             - {{ print "--refresh-selector=" . | quote }}
             {{- end }}
@@ -68,7 +64,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            {{- $values.resources | default (dict "requests" (dict "cpu" "20m" "memory" "64Mi") "limits" (dict "memory" "512Mi")) | toYaml | nindent 12 }}
+            {{- $values.resources | toYaml | nindent 12 }}
           securityContext:
             {{- toYaml .Values.securityContext | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
@@ -81,14 +77,14 @@ spec:
           projected:
             sources:
               - serviceAccountToken:
-                  audience: {{ ($values.vault).audience | default "kubernetes-vault-login" | quote }}
+                  audience: {{ $values.vault.audience | quote }}
                   expirationSeconds: 600
                   path: token
               {{- with include "kubernetes-vault.watcher.caConfigMap" . }}
               - configMap:
                   name: {{ quote . }}
                   items:
-                    - key: {{ $.Values.serviceAccountLogin.caConfigMap.key | default "ca.crt" | quote }}
+                    - key: {{ $.Values.serviceAccountLogin.caConfigMap.key | quote }}
                       path: vault-ca.crt
               {{- end }}
 ---

@@ -64,7 +64,8 @@ testbed::cases! {
     NoServer: injection_refuses_values_that_cannot_work = rendering::refused_values,
     NoServer: injection_is_equal_in_chart_and_command = rendering::same_objects,
     NoServer: injection_chooses_the_clusters_api = rendering::versions,
-    NoServer: injection_has_defaults_for_reused_values = rendering::defaults,
+    NoServer: injection_refuses_a_removed_default = rendering::removed_defaults,
+    NoServer: one_value_sets_the_key_exchange_everywhere = rendering::key_exchange,
 }
 
 pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";

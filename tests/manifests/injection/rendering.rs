@@ -88,26 +88,49 @@ pub(super) fn versions() -> Result<()> {
     Ok(())
 }
 
-/// `helm upgrade --reuse-values` from an earlier chart has only the values that the user sets.
-pub(super) fn defaults() -> Result<()> {
-    let keys = [
-        "validation",
-        "image",
-        "imagePullSecrets",
-        "roleIdConfigMap",
-        "resources",
-        "env",
-        "unresolvedReferences",
-        "labelRemoval",
-        "missingLabel",
-    ];
-
-    let absent = format!("--set={}", keys.map(|key| format!("injection.{key}=null")).join(","));
+/// A key without a value removes its default. A policy with such a gap would refuse each labelled pod.
+pub(super) fn removed_defaults() -> Result<()> {
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];
-    ensure!(policies(rendered("a", &[&enabled[..], &[&absent]].concat())?) == policies(rendered("a", &enabled)?));
 
-    let earlier = "--set=watchNamespace=a,injection=null,restarts=null,controller=null,serviceAccountLogin=null";
-    ensure!(rendered("a", &[earlier])? == rendered("a", &["--set=watchNamespace=a"])?);
+    let empty = "--set=injection.validation=null,injection.imagePullSecrets=null,injection.env=null";
+    ensure!(policies(rendered("a", &[&enabled[..], &[empty]].concat())?) == policies(rendered("a", &enabled)?));
+
+    for (parent, key) in [
+        ("", "restarts"),
+        ("controller.", "enabled"),
+        ("injection.", "resources"),
+        ("injection.", "roleIdConfigMap"),
+        ("injection.", "unresolvedReferences"),
+        ("injection.image.", "repository"),
+        ("serviceAccountLogin.", "mount"),
+        ("watcher.vault.", "role"),
+    ] {
+        let removed = format!("--set={parent}{key}=null");
+        let error = String::from_utf8(template("a", &[&enabled[..], &[&removed]].concat())?.stderr)?;
+        ensure!(error.contains(&format!("missing property '{key}'")), "{removed}: {error}");
+    }
+
+    Ok(())
+}
+
+pub(super) fn key_exchange() -> Result<()> {
+    const EVERYTHING: &str = "--set=injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a,\
+                              watcher.enabled=true,watcher.namespaces=a";
+
+    let with_variable = |value: &str| -> Result<Vec<Value>> {
+        let mut objects = rendered("a", &[ENABLED, EVERYTHING, &format!("--set=vault.keyExchange={value}")])?;
+        objects.retain(|object| object.to_string().contains("VAULT_TLS_KEY_EXCHANGE"));
+        Ok(objects.iter().map(|object| object["kind"].clone()).collect())
+    };
+
+    let mut kinds = with_variable("classical")?;
+    kinds.sort_by_key(Value::to_string);
+    let policy = "MutatingAdmissionPolicy";
+    ensure!(kinds == ["Deployment", policy, policy, "Pod", "StatefulSet"], "{kinds:?}");
+
+    // `--reuse-values` from the last release lacks the value.
+    ensure!(with_variable("null")?.is_empty() && with_variable("post-quantum")?.is_empty());
+    ensure!(with_variable("classic").is_err_and(|error| error.to_string().contains("'classical'")));
     Ok(())
 }
 

@@ -22,11 +22,8 @@ pub(super) fn are_its_own() -> Result<()> {
         "its alerts are installed"
     );
 
-    // With --reuse-values from an older chart, all other values of the watcher are absent.
-    let absent = "--set=watcher.vault=null,watcher.resources=null,watcher.env=null,watcher.refreshIntervalSeconds=null,watcher.podAnnotations=null";
     let watcher = "--set=watcher.enabled=true,watcher.namespaces=*,watcher.refresh=true";
     let with = objects(&[&CONTROLLER[..], &[watcher]].concat())?;
-    ensure!(objects(&[&CONTROLLER[..], &[watcher, absent]].concat())? == with, "the defaults of the templates differ");
 
     let (same, added): (Vec<_>, Vec<_>) = with.iter().partition(|object| without.contains(object));
     ensure!(same.len() == without.len(), "the watcher changes an object of the controller");
