@@ -14,7 +14,10 @@ fn client(key_exchange: KeyExchange) -> ClientConfig {
     key_exchange.client_config(Arc::new(AnyCertificate::default()), None).unwrap()
 }
 
-fn server(groups: &[&'static dyn SupportedKxGroup], version: &'static rustls::SupportedProtocolVersion) -> ServerConfig {
+fn server(
+    groups: &[&'static dyn SupportedKxGroup],
+    version: &'static rustls::SupportedProtocolVersion,
+) -> ServerConfig {
     let made = rcgen::generate_simple_self_signed(["vault".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
 

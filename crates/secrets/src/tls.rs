@@ -7,11 +7,11 @@ mod no_verification;
 use std::sync::Arc;
 
 use crypto::{KeyExchange, provider};
-use rustls::{ClientConfig, InconsistentKeys};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::sign::CertifiedKey;
+use rustls::{ClientConfig, InconsistentKeys};
 use wire::verifier::{Verifier, certificates};
 
 use self::no_verification::NoVerification;

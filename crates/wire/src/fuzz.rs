@@ -8,8 +8,8 @@ use serde_json::json;
 use crate::answer::{self, TokenFault};
 use crate::gojson::{self, Value};
 use crate::limits::ATTEMPT_BYTES_MAX;
-use crate::report::Report;
 use crate::no_proxy::NoProxy;
+use crate::report::Report;
 use crate::{Push, base64, duration, encode_cas, proof, words};
 
 #[test]

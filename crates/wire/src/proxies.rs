@@ -41,8 +41,8 @@ impl Proxies {
     /// Reads the variables. A name in upper case wins over the same in lower case.
     pub fn read(get: impl Fn(&str) -> Option<String>) -> Self {
         let either = |name: &str| {
-            let values = [name, &name.to_lowercase()].into_iter().filter_map(&get);
-            values.map(Zeroizing::new).find(|value| !value.is_empty())
+            let set = |name: &str| get(name).filter(|value| !value.is_empty());
+            set(name).or_else(|| set(&name.to_lowercase())).map(Zeroizing::new)
         };
 
         Self {

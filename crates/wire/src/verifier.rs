@@ -149,7 +149,8 @@ fn name_short_key<'a>(error: Error, signers: impl IntoIterator<Item = &'a Certif
         return error;
     }
 
-    let short = signers.into_iter().filter_map(|signer| extensions::rsa_key(signer)).find(|key| key.bits < RSA_BITS_MIN);
+    let short =
+        signers.into_iter().filter_map(|signer| extensions::rsa_key(signer)).find(|key| key.bits < RSA_BITS_MIN);
     let Some(RsaKey { subject, bits }) = short else { return error };
     Error::General(format!(
         "the certificate {subject:?} has an RSA key of {bits} bits: replace it with one of at least {RSA_BITS_MIN}"

@@ -75,11 +75,16 @@ async fn show(settings: &Settings) -> Result<(Vault, bool)> {
     }
 
     let bundle = credentials::bundle(&settings.credentials_path)?;
-    let mut vault = Vault::new(credentials.vault_address(), settings.namespace.as_deref(), bundle.as_deref(), settings.key_exchange)
-        .with_context(|| match bundle {
-            Some(_) => format!("cannot create a Vault client with {CA_BUNDLE}"),
-            None => "cannot create a Vault client".to_owned(),
-        })?;
+    let mut vault = Vault::new(
+        credentials.vault_address(),
+        settings.namespace.as_deref(),
+        bundle.as_deref(),
+        settings.key_exchange,
+    )
+    .with_context(|| match bundle {
+        Some(_) => format!("cannot create a Vault client with {CA_BUNDLE}"),
+        None => "cannot create a Vault client".to_owned(),
+    })?;
 
     let renewable = match &credentials {
         Credentials::Token(file) => {

@@ -12,10 +12,10 @@ use reqwest::StatusCode;
 use reqwest::header::HeaderValue;
 use reqwest::redirect::Policy;
 use rustify::errors::ClientError as HttpError;
-use rustls::{ClientConfig, RootCertStore};
 use rustls::client::WebPkiServerVerifier;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use url::{Position, Url};
@@ -45,7 +45,12 @@ struct SecretId {
 
 impl Vault {
     /// A client for the Vault at `address`. Only `bundle` verifies Vault, or the public roots if there is none.
-    pub(crate) fn new(address: &str, namespace: Option<&str>, bundle: Option<&[u8]>, key_exchange: KeyExchange) -> Result<Self> {
+    pub(crate) fn new(
+        address: &str,
+        namespace: Option<&str>,
+        bundle: Option<&[u8]>,
+        key_exchange: KeyExchange,
+    ) -> Result<Self> {
         let url = Url::parse(address).with_context(|| format!("{address} is not a URL"))?;
 
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
@@ -99,8 +104,10 @@ impl Vault {
             created.creation_path
         );
 
-        let found: SecretId =
-            wrapping::unwrap(&self.client, None).await.map_err(|error| explain(error, self.handshake_hint)).context("the secret_id cannot be unwrapped")?;
+        let found: SecretId = wrapping::unwrap(&self.client, None)
+            .await
+            .map_err(|error| explain(error, self.handshake_hint))
+            .context("the secret_id cannot be unwrapped")?;
         Ok(found.secret_id)
     }
 
@@ -108,7 +115,9 @@ impl Vault {
     pub(crate) async fn log_in(&mut self, mount: &str, role_id: &str, secret_id: &Secret) -> Result<AuthInfo> {
         self.client.set_token("");
 
-        let login = approle::login(&self.client, mount, role_id, secret_id.expose()).await.map_err(|error| explain(error, self.handshake_hint));
+        let login = approle::login(&self.client, mount, role_id, secret_id.expose())
+            .await
+            .map_err(|error| explain(error, self.handshake_hint));
         let login = login.with_context(|| {
             format!(
                 "cannot log in at auth/{mount}/login; a secret_id is valid for one use unless its role says otherwise"
@@ -334,7 +343,9 @@ mod tests {
     #[test]
     fn bundle_without_certificate_is_rejected() {
         assert!(tls(Some(b""), KeyExchange::default()).is_err());
-        assert!(tls(Some(b"-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n"), KeyExchange::default()).is_err());
+        assert!(
+            tls(Some(b"-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n"), KeyExchange::default()).is_err()
+        );
         assert!(tls(None, KeyExchange::default()).is_ok());
     }
 }

@@ -130,7 +130,10 @@ fn pod_that_names_vault_ignores_the_pushed_key_exchange() {
 
     assert_eq!(pushed(&[]).as_deref(), Some("classical"));
     assert_eq!(pushed(&[("VAULT_ADDR", "https://vault")]), None);
-    assert_eq!(pushed(&[("VAULT_CACERT", "/ca.crt")]), None);
+
+    let ca = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&ca, rcgen::generate_simple_self_signed([]).unwrap().cert.pem()).unwrap();
+    assert_eq!(pushed(&[("VAULT_CACERT", ca.path().to_str().unwrap())]), None);
 }
 
 #[test]

@@ -62,7 +62,11 @@ pub(crate) fn write(
     options: &VaultOptions,
     bare: bool,
 ) -> Result<(), ExitError> {
-    let fields = [("namespace", &options.namespace), ("serverName", &options.server_name), ("keyExchange", &options.key_exchange)];
+    let fields = [
+        ("namespace", &options.namespace),
+        ("serverName", &options.server_name),
+        ("keyExchange", &options.key_exchange),
+    ];
     if fields.iter().all(|(_, value)| value.is_none()) {
         directory.remove(VAULT_OPTIONS)?;
     } else {

@@ -23,7 +23,7 @@ fn proxy_address() {
     let vault = Endpoint::parse("https://vault").unwrap();
     fuzzing::text(&["http://us%65r:p%40ss@proxy:3128/", "user:12@34@[fd00::1]:80", "https://proxy"], |text| {
         let proxies = Proxies::read(|name| (name == "HTTPS_PROXY").then(|| text.to_owned()));
-        let proxy = Proxy::choose(&proxies, &vault).ok()?.unwrap();
+        let proxy = Proxy::choose(&proxies, &vault).ok()??;
         assert_eq!(proxy.authorization.is_some(), text.contains('@'));
 
         if let Some((_, after_password)) = text.rsplit_once('@') {

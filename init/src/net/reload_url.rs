@@ -48,7 +48,9 @@ impl ReloadUrl {
         match Client::new(self.endpoint.clone(), None, None, None).send(request, deadline).await {
             Ok(reply) if reply.status.is_success() => Ok(()),
             Ok(reply) => Err(format!("it answers {}", reply.status)),
-            Err(Error::Connect(why) | Error::Certificate(why) | Error::ResolveTimeout(why)) => Err(why.text),
+            Err(Error::Connect(why) | Error::Handshake(why) | Error::Certificate(why) | Error::ResolveTimeout(why)) => {
+                Err(why.text)
+            }
             Err(Error::Lost(why)) => Err(why),
             Err(Error::Timeout { .. } | Error::TooLarge(_)) => Err("no complete answer in time".to_owned()),
         }

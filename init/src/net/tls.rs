@@ -24,7 +24,11 @@ pub(crate) enum TrustError {
 /// A client configuration that trusts only `bundle`, or the public roots if there is none.
 ///
 /// `public_roots`: the file in SSL_CERT_FILE, which replaces the built-in public roots.
-pub(crate) fn client(bundle: Option<&[u8]>, public_roots: Option<&Path>, key_exchange: KeyExchange) -> Result<Arc<ClientConfig>, TrustError> {
+pub(crate) fn client(
+    bundle: Option<&[u8]>,
+    public_roots: Option<&Path>,
+    key_exchange: KeyExchange,
+) -> Result<Arc<ClientConfig>, TrustError> {
     let provider = Arc::new(provider());
     let trusting = |pem: &[u8]| Verifier::with_roots(certificates(pem)?, Arc::clone(&provider));
     let verifier = match (bundle, public_roots) {
@@ -45,7 +49,8 @@ mod tests {
 
     #[test]
     fn bundle_without_certificate_is_rejected() {
-        let client = |bundle: Option<&[u8]>, public_roots: Option<&Path>| client(bundle, public_roots, KeyExchange::default());
+        let client =
+            |bundle: Option<&[u8]>, public_roots: Option<&Path>| client(bundle, public_roots, KeyExchange::default());
 
         assert!(client(Some(b"nothing"), None).is_err());
         assert!(client(Some(b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), None).is_err());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crypto::{InvalidKeyExchange, KeyExchange};
+use crypto::InvalidKeyExchange;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use jiff::Timestamp;

@@ -1,17 +1,20 @@
-//! Each connection has a post-quantum key exchange, unless a firewall in front of Vault drops its hello.
+//! Each connection has a post-quantum key exchange, unless the user chooses the classical one for Vault.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::process::{Output, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
+use k8s_openapi::api::events::v1::Event;
 use rustls::NamedGroup;
 use serde_json::{Value, json};
 use support::installation::cluster::{Cluster, LIMIT, eventually};
+use support::installation::controller::{NAME, sample};
 use support::installation::replicas::Replicas;
 use support::installation::setup::{Plan, Setup};
-use support::installation::workload::{APP, INIT, KEEP};
-use support::programs;
+use support::installation::workload::{APP, KEEP, Workload};
+use support::{ports, programs};
 use testbed::ROOT_TOKEN;
 use tokio::process::Command;
 use wire::limits::PORT as PUSH_PORT;
@@ -31,7 +34,9 @@ testbed::cases! {
     Breakable: each_connection_has_a_post_quantum_key_exchange,
 }
 
-const WARNING: &str = "have no post-quantum key exchange for the next";
+const VARIABLE: &str = "VAULT_TLS_KEY_EXCHANGE";
+
+const HINT: &str = "set VAULT_TLS_KEY_EXCHANGE=classical";
 
 const RAFT_PORT: u16 = 45_679;
 
@@ -74,22 +79,23 @@ async fn each_connection_has_a_post_quantum_key_exchange(cluster: Arc<Cluster>) 
         replica_ips.push(replicas.network(&replica)?.ip);
     }
     let pod_ip = cluster.bed()?.node_of(setup.name, "web")?.network(setup.name, "web")?.ip;
-    let vault_port = url::Url::parse(&cluster.vault.for_pods)?.port().context("no port")?;
+    // The Vaults of other cases have the same port.
+    let vault: SocketAddrV4 = cluster.vault.for_pods.trim_start_matches("https://").parse()?;
 
     // The command has the address of the test's own client for Vault, so it has its own capture.
     let of_command = Capture::start()?;
-    run_secrets(setup).await?;
+    secrets_has_an_answer(setup, "").await?;
     let of_command = of_command.agreements();
 
     let groups = eventually("handshake of each kind", LIMIT, || async {
         let mut groups: BTreeMap<&str, BTreeSet<u16>> = BTreeMap::new();
         for agreement in capture.agreements() {
-            if let Some(kind) = kind(agreement, &replica_ips, pod_ip, vault_port) {
+            if let Some(kind) = kind(agreement, &replica_ips, pod_ip, vault) {
                 groups.entry(kind).or_default().insert(agreement.group.into());
             }
         }
-        for agreement in of_command.iter().filter(|one| one.server.port() == vault_port) {
-            if kind(*agreement, &replica_ips, pod_ip, vault_port).is_none() {
+        for agreement in of_command.iter().filter(|one| one.server == vault) {
+            if kind(*agreement, &replica_ips, pod_ip, vault).is_none() {
                 groups.entry("`secrets` to Vault").or_default().insert(agreement.group.into());
             }
         }
@@ -107,14 +113,14 @@ async fn each_connection_has_a_post_quantum_key_exchange(cluster: Arc<Cluster>) 
     cluster.delete_pod(setup.name, "web").await
 }
 
-fn kind(agreement: Agreement, replicas: &[Ipv4Addr], pod: Ipv4Addr, vault_port: u16) -> Option<&'static str> {
+fn kind(agreement: Agreement, replicas: &[Ipv4Addr], pod: Ipv4Addr, vault: SocketAddrV4) -> Option<&'static str> {
     let port = agreement.server.port();
 
     if replicas.contains(&agreement.client) {
         return Some(match port {
             RAFT_PORT => "a replica to a replica",
             PUSH_PORT => "a push",
-            _ if port == vault_port => "a replica to Vault",
+            _ if agreement.server == vault => "a replica to Vault",
             _ => "a replica to the API server",
         });
     }
@@ -156,34 +162,103 @@ async fn programs_reach_vault(cluster: &Cluster, name: &'static str, reaction: R
         vault.ca.as_mut().context("Vault has no TLS")?.push_str(&firewall.certificate);
     }
 
-    let setup = Setup::up(&cluster, Plan::new(name)).await?;
+    let plan = Plan { env: vec![json!({"name": VARIABLE, "value": "classical"})], ..Plan::new(name) };
+    let setup = Setup::up(&cluster, plan).await?;
     cluster.vault.write(&format!("auth/approle/role/{name}"), &json!({"token_period": "10s"})).await?;
-    let pod = setup.pod("web");
-    cluster.apply(&pod.with_keep()?).await?;
-    pod.served_once().await?;
-    eventually("renewal by the sidecar", LIMIT, || async {
-        Ok(cluster.logs(name, "web", KEEP).await?.contains("Renewed the token").then_some(()))
+
+    work_with_the_setting(&setup).await?;
+    ensure!(firewall.long_hellos() == 0, "{} long hellos", firewall.long_hellos());
+
+    name_the_setting(&setup).await?;
+    for pod in ["pushed", "named", "init", "application"] {
+        cluster.delete_pod(name, pod).await?;
+    }
+    Ok(())
+}
+
+async fn work_with_the_setting(setup: &Setup) -> Result<()> {
+    // Our containers learn the setting from the push, or from the ConfigMap with the controller's CA.
+    let renews = async |pod: Workload<'_>| {
+        let mut object = pod.with_keep()?;
+        let env = object["spec"]["containers"][0]["env"].as_array_mut().context("no variables")?;
+        env.push(json!({"name": VARIABLE, "value": "classical"}));
+
+        setup.cluster.apply(&object).await?;
+        pod.served_once().await?;
+        log_has(setup, &pod.name, KEEP, "Renewed the token").await
+    };
+    tokio::try_join!(renews(setup.pod("pushed")), renews(setup.pod("named").authenticating()))?;
+
+    let finding = key_exchange_finding(setup).await?;
+    let cause = "the key exchange is P-384, which is not post-quantum: VAULT_TLS_KEY_EXCHANGE is classical";
+    ensure!(finding["cause"] == cause, "{finding}");
+
+    secrets_has_an_answer(setup, "classical").await?;
+    watcher_reaches_vault(setup).await
+}
+
+/// Each program fails without the setting, and none falls back.
+async fn name_the_setting(setup: &Setup) -> Result<()> {
+    let cluster = &setup.cluster;
+
+    let init_container = async {
+        setup.pod("init").init_env(VARIABLE, "post-quantum").create().await?;
+        let has_hint = |event: &Event| event.note.as_ref().is_some_and(|note| note.contains(HINT));
+        eventually("Event with the setting", LIMIT, || async {
+            Ok(cluster.events(setup.name, "init").await?.iter().any(has_hint).then_some(()))
+        })
+        .await
+    };
+
+    let application = async {
+        let mut object = setup.pod("application").object()?;
+        object["spec"]["restartPolicy"] = json!("Never");
+        cluster.apply(&object).await?;
+        log_has(setup, "application", APP, HINT).await
+    };
+
+    let controller = async {
+        let pod = setup.controller.pod(cluster).await?;
+        let check =
+            format!("! {VARIABLE}= kubernetes-vault check -o json --config=/kubernetes-vault/kubernetes-vault.yml");
+        let report = cluster.shell(&setup.controller.namespace, &pod, NAME, &check).await?;
+        ensure!(report.contains(HINT), "{report}");
+        Ok(())
+    };
+
+    let command = async {
+        let output = run_secrets(setup, "").await?;
+        ensure!(String::from_utf8_lossy(&output.stdout).contains(HINT), "{output:?}");
+        Ok(())
+    };
+
+    setup.with_logs(tokio::try_join!(init_container, application, controller, command).map(drop)).await
+}
+
+async fn log_has(setup: &Setup, pod: &str, container: &str, words: &str) -> Result<()> {
+    let found = eventually(words, LIMIT, || async {
+        Ok(setup.cluster.logs(setup.name, pod, container).await?.contains(words).then_some(()))
+    });
+
+    match found.await {
+        Ok(()) => Ok(()),
+        Err(error) => Err(error.context(setup.cluster.describe(setup.name, pod).await)),
+    }
+}
+
+async fn watcher_reaches_vault(setup: &Setup) -> Result<()> {
+    let address = format!("127.0.0.1:{}", ports::unused());
+    let mut command = with_vault(setup, "classical")?;
+    command.args(["watch", "--listen", &address, "--namespaces", setup.name]);
+    let _watcher = command.env("KUBECONFIG", setup.cluster.bed()?.kubeconfig()).stderr(Stdio::null()).spawn()?;
+
+    eventually("the watcher's success with Vault", LIMIT, || async {
+        let metrics =
+            reqwest::Client::builder().no_proxy().build()?.get(format!("http://{address}/metrics")).send().await?;
+        let series = r#"kubernetesvault_watcher_last_success_timestamp_seconds{server="vault"}"#;
+        Ok(sample::<f64>(&metrics.text().await?, series).filter(|seconds| *seconds > 0.0).map(drop))
     })
-    .await?;
-
-    let mut logs = vec![setup.controller.logs(&cluster).await?, run_secrets(&setup).await?];
-    for container in [INIT, KEEP, APP] {
-        logs.push(cluster.logs(name, "web", container).await?);
-    }
-    for log in &logs {
-        ensure!(log.matches(WARNING).count() == 1, "not one warning:\n{log}");
-    }
-
-    let finding = key_exchange_finding(&setup).await?;
-    let cause = finding["cause"].as_str().unwrap_or_default();
-    ensure!(finding["level"] == "warning" && cause.contains("which is not post-quantum"), "{finding}");
-
-    // The five programs above, and `check`, have each tried the hybrid. They repeat it once after a quick failure.
-    let programs = logs.len() + 1;
-    let most = if matches!(reaction, Reaction::Silence) { programs } else { 2 * programs };
-    ensure!((programs..=most).contains(&firewall.long_hellos()), "{} long hellos", firewall.long_hellos());
-
-    cluster.delete_pod(name, "web").await
+    .await
 }
 
 async fn key_exchange_finding(setup: &Setup) -> Result<Value> {
@@ -195,8 +270,16 @@ async fn key_exchange_finding(setup: &Setup) -> Result<Value> {
     findings.iter().find(is_wanted).cloned().with_context(|| format!("{report}"))
 }
 
-/// Checks a pod whose key is missing, which only Vault can tell. Returns what the command has printed as errors.
-async fn run_secrets(setup: &Setup) -> Result<String> {
+async fn secrets_has_an_answer(setup: &Setup, key_exchange: &str) -> Result<()> {
+    let output = run_secrets(setup, key_exchange).await?;
+
+    let has_answer = output.status.code() == Some(1) && String::from_utf8_lossy(&output.stdout).contains("absent");
+    ensure!(has_answer, "{output:?}");
+    Ok(())
+}
+
+/// Checks a pod whose key is missing, which only Vault can tell.
+async fn run_secrets(setup: &Setup, key_exchange: &str) -> Result<Output> {
     let cluster = &setup.cluster;
     let reference = format!("vault:secret/{}/greeting#absent", setup.name);
     let pod = json!({
@@ -207,13 +290,15 @@ async fn run_secrets(setup: &Setup) -> Result<String> {
     let file = cluster.bed()?.directory().join(format!("{}.json", setup.name));
     std::fs::write(&file, pod.to_string())?;
 
-    let mut command = Command::new(programs::controller()?);
-    command.args(["secrets", "-f"]).arg(file).env_clear();
-    command.env("VAULT_ADDR", &cluster.vault.for_pods).env("VAULT_TOKEN", ROOT_TOKEN);
-    command.env("VAULT_CACERT_BYTES", cluster.vault.ca.as_deref().context("Vault has no TLS")?);
+    Ok(with_vault(setup, key_exchange)?.args(["secrets", "-f"]).arg(file).output().await?)
+}
 
-    let output = command.output().await?;
-    let has_answer = output.status.code() == Some(1) && String::from_utf8_lossy(&output.stdout).contains("absent");
-    ensure!(has_answer, "{output:?}");
-    Ok(String::from_utf8(output.stderr)?)
+fn with_vault(setup: &Setup, key_exchange: &str) -> Result<Command> {
+    let vault = &setup.cluster.vault;
+
+    let mut command = Command::new(programs::controller()?);
+    command.env_clear().kill_on_drop(true).env(VARIABLE, key_exchange);
+    command.env("VAULT_ADDR", &vault.for_pods).env("VAULT_TOKEN", ROOT_TOKEN);
+    command.env("VAULT_CACERT_BYTES", vault.ca.as_deref().context("Vault has no TLS")?);
+    Ok(command)
 }

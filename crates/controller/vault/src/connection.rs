@@ -18,11 +18,11 @@ use super::options::{Ca, Options};
 use super::session::Session;
 use super::transport::ca;
 use super::transport::client::Client;
-use wire::proxies::Proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::{config_for, read_text};
 use domain::vault_error::VaultError;
 use util::files::{POLL_INTERVAL, WatchedFiles};
+use wire::proxies::Proxies;
 
 /// One small request.
 const MOUNT_POLL_INTERVAL: Duration = Duration::from_secs(60);

@@ -22,7 +22,6 @@ use super::secret_id::capabilities::{capabilities, grants};
 use super::transport::ca;
 use super::transport::client::Client;
 use super::transport::proxies;
-use wire::proxies::Proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::config_for;
 use diagnostics::check;

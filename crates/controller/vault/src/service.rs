@@ -21,9 +21,9 @@ use super::secret_id::shared::Shared;
 use super::session::{Meter, Session};
 use super::transport::proxies;
 use crypto::KeyExchange;
-use wire::proxies::Proxies;
 use delivery::ports::VaultAddress;
 use domain::backoff;
+use wire::proxies::Proxies;
 
 /// A corrected policy is noticed within the hour.
 const METADATA_AGE: Duration = Duration::from_secs(3600);

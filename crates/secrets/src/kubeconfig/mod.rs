@@ -13,8 +13,8 @@ use kube::{Client, Config};
 use kubeconfig::Context;
 use secrecy::ExposeSecret as _;
 use url::Url;
-use wire::proxies::Proxies;
 use util::causes::with_causes;
+use wire::proxies::Proxies;
 
 use crate::error::{Cause, Error};
 use crate::proxy::Proxy;

@@ -75,8 +75,11 @@ impl ServiceAccountLogin {
         let token = AccountToken::read(&account.token_path).map_err(|why| failed(advice::of_file(account, &why)))?;
 
         let bundle = context.vault_cas();
-        let options =
-            VaultOptions { namespace: config.vault_namespace.clone(), server_name: config.server_name.clone(), key_exchange: None };
+        let options = VaultOptions {
+            namespace: config.vault_namespace.clone(),
+            server_name: config.server_name.clone(),
+            key_exchange: None,
+        };
         let mut vault = Vault::new(config, account.address.endpoint.clone(), bundle.as_deref(), &options, None)
             .map_err(|why| failed(format!("Cannot log in: {why}.")))?;
         open_connections(&mut vault, sources);

@@ -130,9 +130,7 @@ pub(super) async fn compare(bed: &Testbed) -> Result<()> {
         }
     }
 
-    for (row, ours) in
-        BAO_WORKS.iter().map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)])
-    {
+    for (row, ours) in BAO_WORKS.iter().map(|row| (*row, ASK_VAULT)).chain([(EXPIRED_LOGIN, ASK_CLUSTER)]) {
         let (outcome, output) = home.run(row, ours).await?;
         if !outcome.works {
             failures.push(format!("row: {row}\n{output}"));

@@ -195,7 +195,9 @@ fn customise(pod: &mut Value, plan: &Plan) -> Result<()> {
         pod["initContainers"] = json!(plan.init_containers);
     }
 
-    for (list, items) in [("/volumes", &plan.volumes), ("/containers/0/volumeMounts", &plan.mounts)] {
+    for (list, items) in
+        [("/volumes", &plan.volumes), ("/containers/0/env", &plan.env), ("/containers/0/volumeMounts", &plan.mounts)]
+    {
         for item in items {
             pod.pointer_mut(list).and_then(Value::as_array_mut).context(list)?.push(item.clone());
         }

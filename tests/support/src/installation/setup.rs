@@ -42,7 +42,8 @@ pub struct Plan {
     pub secret_id_uses: u32,
     /// The section `vault` of the configuration, instead of address and token from the environment.
     pub vault: Value,
-    /// More volumes, mounts and init containers for the controller's pods.
+    /// More variables, volumes, mounts and init containers for the controller's pods.
+    pub env: Vec<Value>,
     pub volumes: Vec<Value>,
     pub mounts: Vec<Value>,
     pub init_containers: Vec<Value>,
@@ -69,6 +70,7 @@ impl Plan {
             mount: "approle",
             secret_id_uses: 1,
             vault: json!({"token": "$VAULT_TOKEN"}),
+            env: Vec::new(),
             volumes: Vec::new(),
             mounts: Vec::new(),
             init_containers: Vec::new(),

@@ -229,6 +229,9 @@ async fn token_of_a_short_rsa_key_needs_a_review() {
     assert_eq!(reviews(&api).len(), 1);
 
     let (_, tokens) = verifier(Answer::Json(200, keys), Answer::Json(403, json!({})));
-    let error = tokens.verify(token.as_bytes(), POD).await.err().unwrap().to_string();
+    let Err(TokenError::Unverifiable(why)) = tokens.verify(token.as_bytes(), POD).await else {
+        panic!("it is decided")
+    };
+    let error = why.to_string();
     assert!(error.contains("RSA key has 2047 bits") && error.contains("--token-review"), "{error}");
 }

@@ -113,7 +113,13 @@ impl Rig {
         let options = Options { tls: Tls { ca, ..Tls::default() }, ..mk_options(address) };
         let url = options.url().unwrap();
         let metrics = Arc::new(RecordedMetrics::default());
-        let address = VaultAddress { address: address.to_owned(), ca_bundle: None, namespace: None, server_name: None, key_exchange: None };
+        let address = VaultAddress {
+            address: address.to_owned(),
+            ca_bundle: None,
+            namespace: None,
+            server_name: None,
+            key_exchange: None,
+        };
         let session = Arc::new(Session::new(address, Arc::clone(&metrics) as _));
         Self { options, url, session, metrics, dir: tempfile::tempdir().unwrap() }
     }

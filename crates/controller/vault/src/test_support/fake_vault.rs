@@ -18,10 +18,10 @@ use crate::handle::Handle;
 use crate::options::{Login, Options, Tls};
 use crate::service::Service;
 use crate::session::{Meter, State};
-use wire::proxies::Proxies;
 use delivery::ports::{SecretIdRequest, SecretIssuer};
 use domain::binding::Terms;
 use domain::ids::{PodRef, RoleName};
+use wire::proxies::Proxies;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedRequest {

@@ -7,13 +7,13 @@ use wire::limits::CA_BYTES_MAX;
 
 use super::client::Client;
 use super::http_status::{is_refusal, message};
-use wire::proxies::Proxies;
 use super::request::{ApiPath, Request};
 use super::tls::{Trust, certificates, client_config, read_cas};
 use crate::error::{FatalError, SetupError};
 use crate::options::{Ca, Options};
 use tls::pem::{append, certificate_blocks};
 use tls::x509::Fingerprint;
+use wire::proxies::Proxies;
 
 const CA_BACKENDS: &str = "vault.tls.vaultCABackends";
 

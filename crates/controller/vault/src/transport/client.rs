@@ -138,11 +138,7 @@ impl Client {
     }
 
     /// A standby behind a load balancer may redirect to that same address, so a redirect takes another connection.
-    async fn send_following_redirect(
-        &self,
-        request: &Request,
-        deadline: Instant,
-    ) -> Result<Response, Failure> {
+    async fn send_following_redirect(&self, request: &Request, deadline: Instant) -> Result<Response, Failure> {
         let url = self.base.join(request.path.encoded());
         let url = url.map_err(|_| VaultError::Unreachable("invalid request path".into()))?;
         let to = match self.send_to_one_node(request, url, deadline).await? {
@@ -216,7 +212,10 @@ impl Client {
             builder = builder.header(CONTENT_TYPE, HeaderValue::from_static("application/json")).body(body.clone());
         }
 
-        let response = builder.send().await.map_err(|error| Failure { has_no_connection: error.is_connect(), error: self.request_error(error) })?;
+        let response = builder
+            .send()
+            .await
+            .map_err(|error| Failure { has_no_connection: error.is_connect(), error: self.request_error(error) })?;
 
         let status = response.status().as_u16();
         if let Some(location) = response.headers().get(LOCATION).filter(|_| matches!(status, 301..=303 | 307 | 308)) {

@@ -1,9 +1,9 @@
 //! Fuzz targets for Vault's responses and for the address of a proxy.
 
 use super::http_status::classify;
-use wire::proxies::Proxies;
 use super::response::{AuthResponse, Data, Response, TokenInfo, WrapResponse};
 use crate::auth::token::Token;
+use wire::proxies::Proxies;
 
 fn response(status: u16, body: &[u8]) -> Response {
     let asked_with = Token::parse("CANARY");
@@ -50,7 +50,8 @@ fn success_body() {
 fn proxy_password() {
     let vault = "https://vault".parse().unwrap();
     fuzzing::text(&["p%40ss", "12@34:56"], |password| {
-        let proxies = Proxies::read(|name| (name == "HTTPS_PROXY").then(|| format!("http://user:{password}@proxy.test:3128")));
+        let proxies =
+            Proxies::read(|name| (name == "HTTPS_PROXY").then(|| format!("http://user:{password}@proxy.test:3128")));
         let proxy = format!("{:?}", super::proxies::for_url(&proxies, &vault).ok()?.unwrap());
         assert!(proxy.contains(r#"Domain("proxy.test")), port: Some(3128)"#), "{proxy}");
         Some(())

@@ -11,9 +11,9 @@ use super::*;
 use crate::test_support::fake_vault::{FakeVault, Reply, Rig, errors, mk_request};
 use crate::transport::client::Client;
 use crate::transport::http_status::is_refusal;
-use wire::proxies::Proxies;
 use crate::transport::request::{ApiPath, Empty, Request};
 use delivery::ports::SecretIssuer as _;
+use wire::proxies::Proxies;
 
 fn reply(row: Row, path: &str) -> Reply {
     match row.status {

@@ -8,9 +8,9 @@ use url::Url;
 use super::*;
 use crate::test_support::fake_vault::{FakeVault, Reply};
 use crate::transport::client::Client;
-use wire::proxies::Proxies;
 use crate::transport::request::{ApiPath, Request};
 use domain::vault_error::VaultError;
+use wire::proxies::Proxies;
 
 struct Served {
     /// For `vault.tls.caCert`.
