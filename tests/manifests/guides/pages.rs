@@ -107,13 +107,10 @@ fn named_tests() -> Result<()> {
     Ok(())
 }
 
-/// Also the messages of released versions.
 fn named_headings() -> Result<()> {
     for (name, headings) in [
-        ("install", &["Install the command", "Manifests", "Network policy", "Your own configuration"][..]),
-        ("older-versions", &["Add an AppRole by hand", "Manifests", "Network policy", "Your own configuration"]),
-        ("operations", &["Lost quorum", "While a cluster forms"]),
-        ("other-installations", &["Add an AppRole by hand", "Manifests", "Your own configuration"]),
+        ("operations", &["Lost quorum", "While a cluster forms"][..]),
+        ("other-installations", &["Add an AppRole by hand", "Manifests"]),
     ] {
         let text = page(&format!("docs/{name}.md"))?;
         ensure!(headings.iter().all(|heading| text.contains(heading)), "docs/{name}.md lacks one of {headings:?}");

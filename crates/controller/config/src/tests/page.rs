@@ -61,7 +61,8 @@ const SECTIONS: &[(&str, &str)] = &[
         "Set exactly one of `token`, `tokenFile` and `kubernetesAuth`. With the last, each replica logs in again before \
          its token expires. Without `tls.caCert` and `tls.vaultCABackends`, the public roots verify Vault: those that \
          are compiled in, or those in `SSL_CERT_FILE`. `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply to calls to \
-         Vault, never to pushes or to the API server.",
+         Vault, never to pushes or to the API server. `VAULT_TLS_KEY_EXCHANGE` chooses \
+         [the key exchange](vault.md#a-firewall-that-drops-a-long-tls-hello).",
     ),
     (
         "prometheus",
