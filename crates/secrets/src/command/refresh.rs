@@ -1,4 +1,4 @@
-//! `--refresh`: asks each selected sidecar once, whatever version it has. A lease has none, and 0.6.0 publishes none.
+//! `--refresh`: asks each selected sidecar once, whatever version it has. A lease has none.
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;

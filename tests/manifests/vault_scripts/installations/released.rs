@@ -1,4 +1,5 @@
-//! An installation and two teams from the manual of 0.8.0 go through each new script, while their pods keep working.
+//! An installation without a record, and two teams from the manual of 0.8.0, are stored data. They go through each script,
+//! while their pods keep working.
 
 use anyhow::{Result, ensure};
 use testbed::Testbed;
@@ -52,10 +53,7 @@ pub(super) async fn takes_each_script(_: &Testbed) -> Result<()> {
     keeps_the_values(&shell).await?;
     pods_start(&shell, &PODS).await?;
 
-    // The old scripts still work on an installation with a record.
-    shell
-        .one("sh $OLD/$CHART/vault/install.sh --apply && sh $OLD/$CHART/vault/add-application.sh --apply blue api")
-        .await?;
+    run(&shell, "run add-application blue api").await?;
     run(&shell, "run prometheus-certificate && run lock-out blue api && run lock-out --account red other").await?;
     pods_start(&shell, &PODS).await?;
 
