@@ -2,7 +2,7 @@
 //! src/keep/tests/.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
@@ -280,41 +280,91 @@ sandboxed_test!(denied_renewal_names_the_rule_of_its_namespace, async {
     assert_eq!(pod.bodies(&format!("team/{CREDS}")).len(), 1, "the credentials are still good");
 });
 
-// The programs of each version wrote these files, for the references below. Then `keep` got a second token, and was killed.
-// The TTL is 95 years. Never change the files: sidecars of running pods have written the same.
+const STORED_TOKENS: [&str; 2] = [CLIENT_TOKEN, "hvs.CANARY-second"];
+/// 95 years, so that nothing in a stored state expires.
+const STORED_TTL: u32 = 3_000_000_000;
+/// In the volume, their names start with a dot and have no extension.
+const STATE_FILES: [&str; 2] = ["keep-state", "keep-secrets"];
+
+async fn pod_of_stored_state() -> (Pod, TempDir) {
+    const FILES: &str = "user=db/creds/app#username\nkv=old/a#k\npassword=db/static-creds/app#password";
+
+    Pod::start(&[("SECRET_FILES", FILES)], |path, n| match path {
+        "auth/approle/login" => Some(json(format!(
+            r#"{{"auth":{{"client_token":"{CLIENT_TOKEN}","lease_duration":{STORED_TTL},"renewable":true}}}}"#
+        ))),
+        CREDS => Some(creds(n, STORED_TTL)),
+        RENEW => Some(lease(STORED_TTL)),
+        RENEW_LEASE => Some(renewed(STORED_TTL)),
+        "db/static-creds/app" => {
+            Some(unleased(&format!(r#""password":"CANARY","rotation_schedule":"0 0 1 1 *","ttl":{STORED_TTL}"#)))
+        }
+        _ => None,
+    })
+    .await
+}
+
+/// The init container delivers, and `keep` is killed twice: with the first token, and with a second one.
+async fn write_state(directory: &Path) {
+    let (pod, mut credentials) = pod_of_stored_state().await;
+
+    for token in STORED_TOKENS {
+        let files = files_with_token(token, &pod.vault.address(), STORED_TTL, true);
+        std::fs::rename(files.path().join("vault-token"), credentials.path().join("vault-token")).unwrap();
+
+        let mut keep = pod.run(credentials, &[RENEW_SOON], &["keep"]);
+        keep.wait_for_log("Renewed the lease of db/creds/app").await;
+        credentials = keep.kill().await.directory;
+    }
+
+    std::fs::create_dir_all(directory).unwrap();
+    for name in STATE_FILES {
+        let state = std::fs::read(credentials.path().join(format!(".{name}"))).unwrap();
+        std::fs::write(directory.join(format!("{name}.json")), state).unwrap();
+    }
+}
+
+async fn assert_state_is_taken_over(directory: &Path) {
+    println!("the state in {}", directory.display());
+    let (pod, _) = pod_of_stored_state().await;
+    let credentials = files_with_token(STORED_TOKENS[1], &pod.vault.address(), STORED_TTL, true);
+    for name in STATE_FILES {
+        let state = std::fs::read(directory.join(format!("{name}.json"))).unwrap();
+        std::fs::write(credentials.path().join(format!(".{name}")), state).unwrap();
+    }
+
+    let mut keep = pod.keep(credentials);
+    keep.wait_for_log("Renewed the lease of db/creds/app").await;
+    let end = keep.stop().await;
+
+    assert!(!end.log.contains("level=error"), "{}", end.log);
+    assert_eq!(pod.bodies(RENEW_LEASE), [r#"{"lease_id":"db/creds/app/0"}"#]);
+    assert_eq!(pod.vault.tokens_at(RENEW_LEASE), [STORED_TOKENS[0]]);
+    assert_eq!(pod.bodies(CREDS).len(), 1, "only the init container reads credentials");
+
+    let mut revoked = pod.vault.tokens_at(REVOKE);
+    revoked.sort();
+    assert_eq!(revoked, STORED_TOKENS);
+}
+
+// With `KV_WRITE_STATE`, it records the state of a release: see docs/contributing/building.md.
+sandboxed_test!(own_state_is_taken_over, async {
+    let temporary = tempfile::tempdir().unwrap();
+    let directory = std::env::var_os("KV_WRITE_STATE").map_or_else(|| temporary.path().to_owned(), PathBuf::from);
+
+    write_state(&directory).await;
+    assert_state_is_taken_over(&directory).await;
+});
+
+// The programs of each release wrote these files. Never change them: sidecars of running pods have written the same.
 sandboxed_test!(state_of_released_versions_is_taken_over, async {
-    const TOKENS: [&str; 2] = [CLIENT_TOKEN, "hvs.CANARY-second"];
-    const TTL: u32 = 3_000_000_000;
-    let files = "user=db/creds/app#username\nkv=old/a#k\npassword=db/static-creds/app#password";
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process/released");
     let table = include_str!("../../../tests/fixtures/released/releases.tsv");
     let first = table.find("0.3.0").unwrap();
+
     for row in table[first..].lines() {
         let version = row.split('\t').next().unwrap();
-        let (pod, _) = Pod::start(&[("SECRET_FILES", files)], |path, _| match path {
-            RENEW => Some(lease(TTL)),
-            RENEW_LEASE => Some(renewed(TTL)),
-            "db/static-creds/app" => {
-                Some(unleased(r#""password":"CANARY","rotation_schedule":"0 0 1 1 *","ttl":3600"#))
-            }
-            _ => None,
-        })
-        .await;
-        let credentials = files_with_token(TOKENS[1], &pod.vault.address(), TTL, true);
-        let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process/released").join(version);
-        for name in ["keep-state", "keep-secrets"] {
-            let state = std::fs::read(released.join(format!("{name}.json"))).expect(version);
-            std::fs::write(credentials.path().join(format!(".{name}")), state).unwrap();
-        }
-        let mut keep = pod.keep(credentials);
-        keep.wait_for_log("Renewed the lease of db/creds/app").await;
-        let end = keep.stop().await;
-        assert!(!end.log.contains("level=error"), "{version}: {}", end.log);
-        assert_eq!(pod.bodies(RENEW_LEASE), [r#"{"lease_id":"db/creds/app/0"}"#], "{version}");
-        assert_eq!(pod.vault.tokens_at(RENEW_LEASE), [TOKENS[0]], "{version}");
-        assert_eq!(pod.bodies(CREDS).len(), 1, "{version}: only the init container reads credentials");
-        let mut revoked = pod.vault.tokens_at(REVOKE);
-        revoked.sort();
-        assert_eq!(revoked, TOKENS, "{version}");
+        assert_state_is_taken_over(&released.join(version)).await;
     }
 });
 

@@ -150,7 +150,9 @@ impl Init {
 
     pub(crate) fn start_in(directory: TempDir, env: &[(&str, &str)], args: &[&str]) -> Self {
         let _ = std::fs::write("/dev/termination-log", "");
-        let mut child = Command::new(env!("CARGO_BIN_EXE_kubernetes-vault-init"))
+        let program =
+            std::env::var_os("KV_INIT_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_kubernetes-vault-init").into());
+        let mut child = Command::new(program)
             .args(args)
             .env_clear()
             .env("VAULT_ROLE_ID", ROLE_ID)

@@ -63,19 +63,21 @@ fn each_format_and_the_last_release_have_storage() {
 
     for (index, (version, format)) in releases.iter().enumerate() {
         if format.starts_with("raft-") || index == releases.len() - 1 {
-            assert!(archive(version).exists(), "run scripts/released --storage {version}");
+            assert!(archive(version).exists(), "{version} has no archive: run scripts/released --storage");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn released_storage_opens_grows_and_upgrades() {
-    let (sim, _directory) = open_and_grow("0.1.0", Format::V1, 57).await;
+    for name in ["0.1.0", "0.9.0-format-1"] {
+        let (sim, _directory) = open_and_grow(name, Format::V1, 57).await;
 
-    let mut expected = ledger(&sim, 1);
-    assert_eq!(expected.format(), Format::V1);
-    expected.rules = LedgerRules::V2 { leader: None };
-    sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
+        let mut expected = ledger(&sim, 1);
+        assert_eq!(expected.format(), Format::V1);
+        expected.rules = LedgerRules::V2 { leader: None };
+        sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
