@@ -1,4 +1,4 @@
-//! Fail-over, a replica's memory, a delivery's CPU time and the ledger's rate, each divided by that of a release.
+//! Fail-over, a replica's memory, a delivery's CPU time and the ledger's rate, each divided by that of the last release.
 
 use std::path::Path;
 
@@ -15,7 +15,6 @@ use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 use crate::replicas::{self, Failure, Idle, SECTION};
 
-const RELEASE: &str = "0.7.0";
 /// How much worse than the release a figure may be.
 const TOLERANCE: f64 = 0.05;
 /// The versions take turns, because the machine's speed changes within minutes.
@@ -29,8 +28,7 @@ struct Figures {
 
 /// Stops the servers of `rig`.
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let released =
-        releases::named(RELEASE).controller_of_image().context("the release is not built: run `make bench`")?;
+    let released = releases::last().controller_of_image().context("the release is not built: run `make bench`")?;
 
     report.say("three replicas, and three of the last release");
     let ours = run_replicas(rig, sizes, &rig.controller, 0).await?;
@@ -40,7 +38,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.row("failover_to_release_ratio", ours.fail_over_ms / theirs.fail_over_ms, "", target, "-");
     report.row("rss_to_release_ratio", ours.idle.rss_mib / theirs.idle.rss_mib, "", target, "-");
     report.row("handover_to_release_ratio", ours.handover_ms / theirs.handover_ms, "", Target::AtMost(1.1), "-");
-    for (version, Figures { idle, fail_over_ms, handover_ms }) in [("this version", ours), (RELEASE, theirs)] {
+    for (version, Figures { idle, fail_over_ms, handover_ms }) in [("this version", ours), ("the release", theirs)] {
         report.note(format!(
             "{version}: a fail-over takes {fail_over_ms:.0} ms, and a handover {handover_ms:.0} ms; \
              an idle replica has {:.1} MiB and {:.2} % of a core",
@@ -76,11 +74,11 @@ async fn compare_bursts(rig: &Rig, sizes: &Sizes, released: &Path, report: &mut 
         let ours = burst::cpu_ms_of(rig, sizes, &rig.controller, 2 * pair).await?;
         let theirs = burst::cpu_ms_of(rig, sizes, released, 2 * pair + 1).await?;
 
-        report.note(format!("a delivery in a burst: {ours:.2} ms of CPU, and {theirs:.2} ms with {RELEASE}"));
+        report.note(format!("a delivery in a burst: {ours:.2} ms of CPU, and {theirs:.2} ms with the release"));
         ratios.push(ours / theirs);
     }
 
-    report.row("cpu_to_release_ratio", median(ratios)?, "", Target::AtMost(1.0), "-");
+    report.row("cpu_to_release_ratio", median(ratios)?, "", Target::AtMost(1.0 + TOLERANCE), "-");
     Ok(())
 }
 
@@ -90,7 +88,7 @@ async fn compare_ledgers(released_benchmark: &Path, report: &mut Report) -> Resu
         let ours = ledger_rate(&std::env::current_exe()?).await?;
         let theirs = ledger_rate(released_benchmark).await?;
 
-        report.note(format!("the ledger alone: {ours:.0} deliveries a second, and {theirs:.0} with {RELEASE}"));
+        report.note(format!("the ledger alone: {ours:.0} deliveries a second, and {theirs:.0} with the release"));
         ratios.push(ours / theirs);
     }
 

@@ -1,4 +1,4 @@
-//! The controller's CPU time over the whole life of pods, compared with that of a released controller.
+//! The controller's CPU time over the whole life of pods, compared with that of the last release.
 //!
 //! Both run at the same time, each for its own namespace, because the machine's speed changes within minutes.
 
@@ -23,7 +23,7 @@ const ADDRESSES: u16 = 40_000;
 const LIMIT: Duration = Duration::from_secs(180);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    let released = releases::named("0.1.0").controller_of_image().context("0.1.0 is not built: run `make bench`")?;
+    let released = releases::last().controller_of_image().context("the release is not built: run `make bench`")?;
     let mut ratios = Vec::new();
     for round in 0..ROUNDS {
         let start = async |namespace: &str, program| {
@@ -42,7 +42,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
         let pods = f64::from(sizes.burst);
         let (now, then) = ((ours.cpu_ms()? - before.0) / pods, (theirs.cpu_ms()? - before.1) / pods);
-        report.note(format!("whole life of {pods} pods: {now:.2} ms of CPU a pod, {then:.2} ms with 25beebf"));
+        report.note(format!("whole life of {pods} pods: {now:.2} ms of CPU a pod, {then:.2} ms with the release"));
         ratios.push(now / then);
         ours.stop().await?;
         theirs.stop().await?;

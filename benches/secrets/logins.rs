@@ -17,12 +17,9 @@ use crate::helpers::vault_agent::Login;
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
-/// The last one without a post-quantum key exchange.
-const RELEASE: &str = "0.8.0";
-
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("both logins, beside Vault Agent");
-    let released = releases::named(RELEASE).init_of_image().context("the release is not built: run `make bench`")?;
+    let released = releases::last().init_of_image().context("the release is not built: run `make bench`")?;
     set_up_vault(rig).await?;
     let (vault, ca) = (rig.bed.vault()?, rig.bed.directory().join("vault-ca.crt"));
     std::fs::write(&ca, vault.ca().context("Vault serves no TLS")?)?;
@@ -85,7 +82,7 @@ async fn compare_times<'a>(
     let ours = quantile(&mut ours, 0.5)?;
     let theirs = quantile(&mut theirs, 0.5)?;
     report.row(name, ours / theirs, "", Target::AtMost(1.05), "-");
-    report.note(format!("{name}: {ours:.1} ms, and {theirs:.1} ms with {RELEASE}"));
+    report.note(format!("{name}: {ours:.1} ms, and {theirs:.1} ms with the release"));
     Ok(())
 }
 
@@ -96,7 +93,7 @@ async fn compare_sidecars<'a>(runs: &mut Runs<'a>, released: &'a Path, report: &
     runs.init = &runs.rig.init;
     let ours = runs.keep_at_rest(COMPARED).await?;
 
-    report.row("keep_to_release_ratio", ours / theirs, "", Target::AtMost(1.15), "-");
-    report.note(format!("a sidecar with TLS: {ours:.2} MiB, and {theirs:.2} MiB with {RELEASE}"));
+    report.row("keep_to_release_ratio", ours / theirs, "", Target::AtMost(1.05), "-");
+    report.note(format!("a sidecar with TLS: {ours:.2} MiB, and {theirs:.2} MiB with the release"));
     Ok(())
 }
