@@ -64,7 +64,7 @@ test-changed: ## before a pull request: `make ci`, and the checks of the subject
 		{ [[ -z $$targets ]] || $(MAKE) --keep-going $$targets; }
 
 .PHONY: test-all
-test-all: check test-flake ## for a release: everything, with all old releases, the seeded bugs, the images, Nix and kind
+test-all: check test-flake ## for a release: everything, with the upgrades, the seeded bugs, the images, Nix and kind
 	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
 	@$(MAKE) test-rest
 
@@ -123,12 +123,6 @@ test-subject-%: subjects ## the slow cases in tests/*/NAME that the gate does no
 subjects:
 	@scripts/test --subjects $(patsubst test-subject-%,%,$(filter test-subject-%,$(MAKECMDGOALS)))
 
-.PHONY: test-formats test-comparison
-test-formats: ## upgrades and rollbacks under load, from the last release and from one for each stored format
-test-comparison: ## pods see the same as with the last release
-test-formats test-comparison:
-	@scripts/test-rest $(@:test-%=%)
-
 ##@ Parts of `make test-all`
 
 .PHONY: check
@@ -162,7 +156,8 @@ rustdoc: ## the documentation of the crates builds without a warning
 test-demo: ## the demo shows its secrets, and no token
 test-old-servers: ## the main cases with the oldest Kubernetes and Vault
 test-old-label: ## the label on the oldest Kubernetes that has it
-test-updates: ## pods see the same as with the last release, and each release upgrades and rolls back under load
+test-updates: ## the last release upgrades and rolls back under load, from each stored format
+test-comparison: ## pods see the same as with the last release
 test-seeds: ## 200 more seeds of the simulation
 test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug
 test-install: ## `cargo install --git`
@@ -173,7 +168,7 @@ test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
 test-release: ## a release has the same images, and its plugin starts
 test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
-REST := demo old-servers old-label updates seeds seeded-bugs install certificates arm64 images nix registry release apps
+REST := demo old-servers old-label updates comparison seeds seeded-bugs install certificates arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)

@@ -10,9 +10,6 @@ use testbed::runner::{Access, Case, Pool, Runner};
 
 use crate::kind;
 
-/// The releases whose controllers know nothing of secrets.
-pub(crate) const RELEASED: [&str; 2] = ["0.1.0", "0.2.0"];
-
 /// On the shared testbed. Cases mostly wait: twice as many as cores. With many more, cases miss their time limits.
 const CASES_AT_ONCE: usize = 4;
 /// Real containers take CPU time to start.
@@ -39,7 +36,7 @@ pub(crate) enum On {
     Testbed,
     /// A testbed with OpenBao, which has namespaces: `KV_OPENBAO` is set.
     OpenBao,
-    /// A testbed, with the controllers of [`RELEASED`], which `scripts/released` builds.
+    /// A testbed, with the programs of the last release, which `scripts/released` builds.
     Released,
     /// A testbed whose servers the case may stop, with Vault over TLS. No other case uses it meanwhile.
     Breakable,
@@ -48,7 +45,6 @@ pub(crate) enum On {
 impl On {
     pub(crate) fn runs_at(self, place: Place) -> bool {
         let is_set = |variable| std::env::var_os(variable).is_some_and(|value| !value.is_empty());
-        let is_built = |version| releases::named(version).controller().is_some();
         match self {
             Self::Any => true,
             Self::Node => place != Place::Attached,
@@ -57,7 +53,7 @@ impl On {
             Self::EarlierImage => Self::ThreeNodes.runs_at(place) && kind::has_earlier_image(),
             Self::DualStack => place == Place::Kind && kind::shape() == "dual-stack",
             Self::OpenBao => place == Place::Testbed && is_set("KV_OPENBAO"),
-            Self::Released => place == Place::Testbed && RELEASED.into_iter().all(is_built),
+            Self::Released => place == Place::Testbed && releases::last().controller().is_some(),
             Self::Testbed | Self::Breakable => place == Place::Testbed,
         }
     }
@@ -85,7 +81,7 @@ impl Pools {
     pub(crate) fn add(&self, runner: &mut Runner, name: &str, on: On, case: Function, access: Access) {
         if !on.runs_at(self.place) {
             let needs = match (self.place, on) {
-                (Place::Testbed, On::Released) => "make test-formats".to_owned(),
+                (Place::Testbed, On::Released) => releases::BUILD_COMMAND.to_owned(),
                 (Place::Testbed, On::OpenBao) => "KV_OPENBAO=default".to_owned(),
                 (Place::Testbed, _) => "kind: make e2e-kind".to_owned(),
                 _ => format!("the cluster On::{on:?}"),

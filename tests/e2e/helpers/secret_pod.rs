@@ -8,7 +8,7 @@ use diagnostics::check::kubelets::VARIABLES_SINCE_MINOR;
 use serde_json::{Value, json};
 use support::installation::cluster::{LIMIT, eventually};
 use support::installation::setup::Setup;
-use support::installation::workload::{INIT, KEEP, Workload};
+use support::installation::workload::{INIT, KEEP};
 
 pub(crate) const APP: &str = "app";
 /// The volumes for the token, the files and the variables.
@@ -25,11 +25,7 @@ pub(crate) struct SecretPod<'a> {
 impl<'a> SecretPod<'a> {
     /// A pod with the `identity` volume, and these lines as `SECRET_FILES`.
     pub(crate) fn new(setup: &'a Setup, name: &str, files: &str) -> Result<Self> {
-        Self::from_workload(setup, &setup.pod(name).authenticating(), files)
-    }
-
-    pub(crate) fn from_workload(setup: &'a Setup, workload: &Workload<'_>, files: &str) -> Result<Self> {
-        let mut object = workload.object()?;
+        let mut object = setup.pod(name).authenticating().object()?;
         let spec = &mut object["spec"];
         spec["containers"] = json!([{
             "name": APP, "image": "busybox", "command": ["sleep", "86400"], "env": [],
@@ -42,7 +38,7 @@ impl<'a> SecretPod<'a> {
             push(&mut spec["initContainers"][0]["volumeMounts"], mount);
         }
 
-        Ok(Self { setup, name: workload.name.clone(), object, variables: String::new() }.env("SECRET_FILES", files))
+        Ok(Self { setup, name: name.to_owned(), object, variables: String::new() }.env("SECRET_FILES", files))
     }
 
     /// A variable of the init container.

@@ -1,4 +1,4 @@
-//! An update from the image of the released version (25beebf), with the storage that it wrote.
+//! An update from the image of the last release, with the storage that it wrote.
 
 use std::sync::Arc;
 

@@ -60,7 +60,7 @@ async fn mixed_replicas_have_certificates_from_files(cluster: Arc<Cluster>) -> R
 
 async fn keep_their_quorum(cluster: &Arc<Cluster>, plan: Plan) -> Result<()> {
     let release = releases::last();
-    let program = release.controller().with_context(|| format!("run {}", release.build_command()))?;
+    let program = release.controller().context("the release is not built")?;
     cluster.bed()?.nodes().first().context("no node")?.add_image(OLD_IMAGE, controller_image(program))?;
 
     let replicas = Replicas::up(cluster, Plan { image: OLD_IMAGE.to_owned(), ..plan }).await?;

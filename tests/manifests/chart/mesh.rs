@@ -43,7 +43,7 @@ fn service() -> Result<()> {
         ("calls.enabled=true,mesh=istio", true),
         ("calls.enabled=true,mesh=istio-ambient", true),
         ("calls.enabled=false,mesh=istio", false),
-        // With 0.7.0, users exclude the port themselves. Istio's clients send no TLS of the mesh to an unlisted port.
+        // Without `mesh`, users exclude the port themselves. Istio's clients send no TLS of the mesh to an unlisted port.
         ("calls.enabled=true", false),
     ] {
         let ports = object("Service", &["--set", values])?["spec"]["ports"].to_string();

@@ -50,8 +50,8 @@ impl Release {
     }
 
     /// `None` if `scripts/released` has not built it.
-    pub(super) fn built(release: releases::Release) -> Option<Self> {
-        let controller = release.controller()?;
+    pub(super) fn last() -> Option<Self> {
+        let controller = releases::last().controller()?;
         let init = controller.with_file_name("kubernetes-vault-init");
         let chart = controller.with_file_name("charts/kubernetes-vault");
         Some(Self { controller, init, chart })

@@ -15,7 +15,7 @@ mod workload;
 
 use std::collections::BTreeSet;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use domain::label::{ERROR_ANNOTATION, ESCAPED_ANNOTATION, POLICY_ANNOTATIONS};
 use support::releases;
 use testbed::runner::{Access, Marks, Pool, Runner};
@@ -41,18 +41,14 @@ pub(crate) fn add_cases(runner: &mut Runner) {
     for profile in Profile::ALL {
         let name = format!("comparison_with_the_last_release_{}", profile.name());
         runner.marked(updates);
-        match Release::built(releases::last()) {
+        match Release::last() {
             Some(last) => runner.add(&name, pool, Access::Shared, async move |()| with_last(&last, profile).await),
-            None => runner.add_ignored(&name, &releases::last().build_command()),
+            None => runner.add_ignored(&name, releases::BUILD_COMMAND),
         }
     }
 
-    let name = "comparison_finds_what_0_7_broke";
-    runner.marked(updates);
-    match Release::built(releases::named("0.6.0")).zip(Release::built(releases::named("0.7.0"))) {
-        Some((old, new)) => runner.add(name, pool, Access::Shared, async move |()| known_break(&old, &new).await),
-        None => runner.add_ignored(name, "scripts/released 0.6.0 && scripts/released 0.7.0"),
-    }
+    let name = "comparison_finds_a_planted_difference";
+    runner.marked(updates).add(name, pool, Access::Shared, async |()| planted_difference().await);
 }
 
 fn workloads(profile: Profile, seed: u64) -> Vec<Workload> {
@@ -75,7 +71,7 @@ fn has_each_annotation() -> Result<()> {
 async fn with_last(last: &Release, profile: Profile) -> Result<()> {
     let seed = std::env::var("KV_COMPARISON_SEED").map_or(Ok(SEED), |seed| seed.parse())?;
     let workloads = workloads(profile, seed);
-    let mut differences = Box::pin(compare(last, &Release::current()?, profile, &workloads)).await?;
+    let mut differences = Box::pin(compare(last, profile, &workloads, &workloads)).await?;
 
     let mut unused = Vec::new();
     for row in ALLOWED.iter().filter(|row| row.profiles.contains(&profile)) {
@@ -93,43 +89,39 @@ async fn with_last(last: &Release, profile: Profile) -> Result<()> {
     Ok(())
 }
 
-/// This tests the comparison itself. With the README's values, 0.7.0 keeps a StatefulSet with revoked credentials ready.
-async fn known_break(old: &Release, new: &Release) -> Result<()> {
-    let mut workloads = workloads(Profile::Readme, SEED);
-    // 0.6.0 has no keystores.
-    workloads.retain(|workload| !workload.name.starts_with("certificates-"));
+/// This tests the comparison itself. Both clusters run this version, but in the second one a StatefulSet lacks
+/// `vault-readiness`, so it stays ready with revoked credentials.
+async fn planted_difference() -> Result<()> {
+    const PLANTED: &str = "label-parallel-restart";
 
-    let differences = Box::pin(compare(old, new, Profile::Readme, &workloads)).await?;
-    let (found, others): (Vec<_>, Vec<_>) = differences
-        .into_iter()
-        .partition(|one| one.is(view::READY, "False", "True") && waits_with_revoked_variable(one));
+    let workloads = fixed::workloads(Profile::Readme);
+    let mut changed = fixed::workloads(Profile::Readme);
+    let planted = changed.iter_mut().find(|workload| workload.name == PLANTED).context("no such workload")?;
+    planted.annotate("readiness", "false");
 
-    ensure!(!found.is_empty(), "the comparison misses the StatefulSet that stays ready:\n{}", describe(&others));
-    for difference in found {
-        println!("0.7.0 has broken {difference}");
-    }
+    let differences = Box::pin(compare(&Release::current()?, Profile::Readme, &workloads, &changed)).await?;
+    let is_planted = |one: &Difference<'_>| {
+        one.workload.name == PLANTED
+            && one.stage == Stage::Changed
+            && one.is(view::READY, "False", "True")
+            && one.other_fact("app variable DATABASE_USER") == Some(view::REVOKED_USER)
+    };
+
+    ensure!(!differences.is_empty(), "the comparison misses the StatefulSet that stays ready");
+    ensure!(differences.iter().all(is_planted), "the comparison finds other differences:\n{}", describe(&differences));
     Ok(())
 }
 
-/// Whether the pod belongs to a StatefulSet that asks for restarts and readiness, and has a revoked user in a variable.
-fn waits_with_revoked_variable(difference: &Difference<'_>) -> bool {
-    let workload = difference.workload;
-
-    difference.stage == Stage::Changed
-        && workload.kind.is_stateful_set()
-        && workload.option("on-change") == Some("restart")
-        && workload.option("readiness") == Some("true")
-        && difference.other_fact("app variable DATABASE_USER") == Some(view::REVOKED_USER)
-}
-
+/// Runs `workloads` with `old`, and `new_workloads` with this version. Both lists have the same names.
 async fn compare<'a>(
     old: &Release,
-    new: &Release,
     profile: Profile,
     workloads: &'a [Workload],
+    new_workloads: &[Workload],
 ) -> Result<Vec<Difference<'a>>> {
+    let new = Release::current()?;
     let with_old = Box::pin(stages::run(old, profile, workloads));
-    let with_new = Box::pin(stages::run(new, profile, workloads));
+    let with_new = Box::pin(stages::run(&new, profile, new_workloads));
 
     // Each must stop its cluster, also if the other fails.
     let (old_views, new_views) = tokio::join!(with_old, with_new);

@@ -46,7 +46,7 @@ impl Stage {
     }
 
     /// Returns the facts that show that this stage has happened.
-    fn evidence(self, profile: Profile, has_certificates: bool) -> Vec<Evidence> {
+    fn evidence(self, profile: Profile) -> Vec<Evidence> {
         let mut all = match self {
             Self::Started => vec![
                 ("label-deployment-none", "app variable PASSWORD", FIRST_PASSWORD),
@@ -70,13 +70,11 @@ impl Stage {
             all.push(("label-pod-restart", "Event RestartBlocked", ""));
         }
 
-        if has_certificates {
-            let state = if self == Self::Started { CERTIFICATE } else { REVOKED_CERTIFICATE };
-            let newest_root = if self == Self::Started { "first.example" } else { "second.example" };
-            all.push(("certificates-deployment-none", "app file /vault/secrets/keystore.p12", state));
-            all.push(("certificates-deployment-files", "app file /vault/secrets/trust.p12", newest_root));
-            all.push(("certificates-deployment-files", "app file /vault/secrets/keystore.p12", VALID_KEYSTORE));
-        }
+        let state = if self == Self::Started { CERTIFICATE } else { REVOKED_CERTIFICATE };
+        let newest_root = if self == Self::Started { "first.example" } else { "second.example" };
+        all.push(("certificates-deployment-none", "app file /vault/secrets/keystore.p12", state));
+        all.push(("certificates-deployment-files", "app file /vault/secrets/trust.p12", newest_root));
+        all.push(("certificates-deployment-files", "app file /vault/secrets/keystore.p12", VALID_KEYSTORE));
         all
     }
 }
@@ -125,7 +123,7 @@ async fn settled(installation: &Installation, profile: Profile, workloads: &[Wor
 fn missing_effects(stage: Stage, profile: Profile, workloads: &[Workload], views: &Views) -> Vec<String> {
     let mut missing = Vec::new();
 
-    for (workload, fact, text) in stage.evidence(profile, views.contains_key("certificates-deployment-none")) {
+    for (workload, fact, text) in stage.evidence(profile) {
         let value = views[workload].get(&format!("pod 0 {fact}"));
         if !value.is_some_and(|value| value.contains(text)) {
             missing.push(format!("{workload}: {fact} is {value:?}, and lacks {text:?}"));

@@ -1,28 +1,20 @@
-//! An installation of a released `deploy/` upgrades to today's and rolls back.
+//! An installation of the last release's `deploy/` upgrades to today's and rolls back.
 //!
 //! Only the API server takes part: it refuses changes of immutable fields.
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
-use support::releases;
 use testbed::Testbed;
 
 use crate::helpers::clusters::{deploy, file};
-use crate::helpers::upgrades::{FIRST_WITH_CHART, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::helpers::upgrades::{ensure_rolled_back, ensure_upgraded, objects, released};
 
 testbed::cases! {
     #[slow] ApiServer: released_profiles_upgrade_and_roll_back = profiles,
 }
 
 async fn profiles(bed: &Testbed) -> Result<()> {
-    for release in releases::since(FIRST_WITH_CHART) {
-        profiles_of(bed, release.commit).await.context(release.version)?;
-    }
-    Ok(())
-}
-
-async fn profiles_of(bed: &Testbed, commit: &str) -> Result<()> {
-    let Some(released) = released(commit)? else { return Ok(()) };
+    let Some(released) = released()? else { return Ok(()) };
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team-a"}}).to_string();
     bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &namespace)?]).await?;
 

@@ -1,4 +1,4 @@
-//! The files of a release, and what an upgrade and a rollback must keep.
+//! The files of the last release, and what an upgrade and a rollback must keep.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -6,18 +6,16 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use support::paths::repository;
+use support::releases;
 use tempfile::TempDir;
 use testbed::Testbed;
-
-/// The first release with a chart, and with today's profiles in `deploy/`.
-pub(crate) const FIRST_WITH_CHART: &str = "0.2.0";
 
 /// Objects by kind and name: each with its UID, and without the fields that every write changes.
 pub(crate) type Objects = BTreeMap<String, Value>;
 
-/// `charts/` and `deploy/` of a release. `None` if this clone lacks it.
-pub(crate) fn released(commit: &str) -> Result<Option<TempDir>> {
-    released_paths(commit, &["charts", "deploy"])
+/// `charts/` and `deploy/` of the last release. `None` if this clone lacks it.
+pub(crate) fn released() -> Result<Option<TempDir>> {
+    released_paths(releases::last().commit, &["charts", "deploy"])
 }
 
 pub(crate) fn released_paths(commit: &str, paths: &[&str]) -> Result<Option<TempDir>> {

@@ -90,20 +90,18 @@ pub(super) fn agree_with_lint() -> Result<()> {
     Ok(())
 }
 
-/// The pods come from the commit of each release, so `make generate` cannot rewrite them.
+/// The pods come from the commit of the last release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
     const PODS: &str = "tests/manifests/injection/golden/pods";
-    const FIRST_WITH_GOLDEN_PODS: &str = "0.5.0";
 
-    for releases::Release { commit, .. } in releases::since(FIRST_WITH_GOLDEN_PODS) {
-        let Some(released) = released_paths(commit, &[PODS])? else { continue };
-        for (name, pod) in read(&released.path().join(PODS))? {
-            if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {
-                continue;
-            }
-            let result = admit(release, &pod).await?;
-            ensure!(!result.starts_with("refused:"), "the release {commit} admits {name}, and now it is {result}");
+    let Some(released) = released_paths(releases::last().commit, &[PODS])? else { return Ok(()) };
+    for (name, pod) in read(&released.path().join(PODS))? {
+        if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {
+            continue;
         }
+
+        let result = admit(release, &pod).await?;
+        ensure!(!result.starts_with("refused:"), "the last release admits {name}, and now it is {result}");
     }
 
     Ok(())

@@ -56,8 +56,7 @@ testbed::cases! {
     #[gate] ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,
     NoServer: injection_warns_only_beside_a_policy = missing_label::rendering,
     #[slow] ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
-    #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::first_and_last,
-    #[slow] ApiServer: other_released_policies_upgrade_and_roll_back = upgrade::others,
+    #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
     #[pages("docs/annotations.md")]
     NoServer: injection_annotations_agree_everywhere = annotations::agree,

@@ -1,6 +1,6 @@
-//! The released policies upgrade to today's and roll back, while pods that each version has admitted stay valid.
+//! The last release's policies upgrade to today's and roll back, while pods that each version has admitted stay valid.
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Result, anyhow, ensure};
 use serde_json::{Value, json};
 use support::releases;
 use testbed::{Testbed, poll_until};
@@ -19,35 +19,16 @@ const POLICIES: [&str; 2] = [
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding",
     "--selector=app.kubernetes.io/instance=upgraded",
 ];
-const FIRST_WITH_POLICIES: &str = "0.4.0";
 
-pub(super) async fn first_and_last(bed: &Testbed) -> Result<()> {
-    policies(bed, releases::first_and_last(FIRST_WITH_POLICIES)).await
-}
-
-pub(super) async fn others(bed: &Testbed) -> Result<()> {
-    policies(bed, releases::between_first_and_last(FIRST_WITH_POLICIES)).await
-}
-
-async fn policies(bed: &Testbed, releases: Vec<releases::Release>) -> Result<()> {
-    for release in releases {
-        // Up to 0.4.0, all images had the first version as their tag.
-        let tag = if release.version == FIRST_WITH_POLICIES { "0.1.0" } else { release.version };
-
-        policies_of(bed, release.commit, tag).await.context(release.version)?;
-    }
-    Ok(())
-}
-
-async fn policies_of(bed: &Testbed, commit: &str, tag: &str) -> Result<()> {
-    let Some(released) = released(commit)? else { return Ok(()) };
+pub(super) async fn policies(bed: &Testbed) -> Result<()> {
+    let Some(released) = released()? else { return Ok(()) };
     let chart = released.path().join("charts/kubernetes-vault").display().to_string();
 
-    let release = Release { bed, name: NAME, namespace: format!("{NAME}-{commit}") };
+    let release = Release { bed, name: NAME, namespace: format!("{NAME}-pods") };
     create_namespace(bed, &release.namespace).await?;
     done(bed, &["install", NAME, &chart, NAMESPACE, "--create-namespace", VALUES]).await?;
 
-    let result = there_and_back(&release, tag).await;
+    let result = there_and_back(&release, releases::last().version).await;
     result.and(release.remove().await)
 }
 

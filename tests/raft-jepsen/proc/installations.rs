@@ -1,12 +1,12 @@
-//! A released installation is upgraded to this version and rolled back. Meanwhile up to 50 pods start each second, and
-//! sidecars of both versions renew and replace their tokens, and update their secrets.
+//! An installation of the last release is upgraded to this version and rolled back. Meanwhile up to 50 pods start each
+//! second, and sidecars of both versions renew and replace their tokens, and update their secrets.
 //!
-//! `scripts/released` builds the released controllers.
+//! The init container of each version gets a token from the controller of each version.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
 use support::installation::cluster::{Cluster, image};
 use support::installation::controller::{NAME, documents};
@@ -38,74 +38,27 @@ enum Step {
     RollBack,
 }
 
-/// Whether pods have secret files, and which sidecars can take them over.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Secrets {
-    None,
-    /// The released sidecar cannot update a directory of secrets from this version: see docs/upgrading.md.
-    ForwardOnly,
-    BothWays,
-}
-
 struct Installation<'a> {
     way: Way,
-    secrets: Secrets,
     /// The released controller, with its init container and chart beside it.
     previous: &'a Path,
     replicas: Replicas,
 }
 
-/// Each part has its own `first_pod`, because simulated pods need addresses that no other part has used.
-pub(crate) struct Part {
-    name: &'static str,
-    way: Way,
-    secrets: Secrets,
-    first_pod: u16,
-}
-
-const FROM_0_2: &[Part] = &[
-    Part { name: "by-chart", way: Way::Chart, secrets: Secrets::None, first_pod: 45_000 },
-    Part { name: "by-manifests", way: Way::Manifests, secrets: Secrets::None, first_pod: 55_000 },
-];
-const FROM_0_3: &[Part] =
-    &[Part { name: "with-secrets", way: Way::Chart, secrets: Secrets::ForwardOnly, first_pod: 35_000 }];
-const FROM_0_4: &[Part] = &[Part { name: "from-0-4", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 25_000 }];
-const FROM_0_5: &[Part] = &[Part { name: "from-0-5", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 9_000 }];
-const FROM_0_6: &[Part] = &[Part { name: "from-0-6", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 57_500 }];
-const FROM_0_7: &[Part] = &[Part { name: "from-0-7", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 27_500 }];
-const FROM_0_8: &[Part] = &[Part { name: "from-0-8", way: Way::Chart, secrets: Secrets::BothWays, first_pod: 37_500 }];
-
-/// Returns the name and the parts of the case that starts from this release.
-pub(crate) fn case_of(version: &str) -> Result<(&'static str, &'static [Part])> {
-    Ok(match version {
-        "0.2.0" => ("installations", FROM_0_2),
-        "0.3.0" => ("installations_with_secrets", FROM_0_3),
-        "0.4.0" => ("installations_from_0_4", FROM_0_4),
-        "0.5.0" => ("installations_from_0_5", FROM_0_5),
-        "0.6.0" => ("installations_from_0_6", FROM_0_6),
-        "0.7.0" => ("installations_from_0_7", FROM_0_7),
-        "0.8.0" => ("installations_from_0_8", FROM_0_8),
-        _ => bail!("no case upgrades from {version}: add one to tests/raft-jepsen/proc/installations.rs"),
-    })
-}
-
-pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path, parts: &[Part]) -> Result<()> {
-    for part in parts {
-        run_part(cluster, previous, part).await?;
-    }
-    Ok(())
-}
-
-async fn run_part(cluster: &Arc<Cluster>, previous: &Path, part: &Part) -> Result<()> {
-    let Part { name, way, secrets, first_pod } = *part;
+pub(crate) async fn run(cluster: &Arc<Cluster>, previous: &Path) -> Result<()> {
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(OLD_CONTROLLER, controller_image(previous))?;
     node.add_image(OLD_INIT, Image::new(previous.with_file_name("kubernetes-vault-init")))?;
 
-    let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
-    let installation = Installation { way, secrets, previous, replicas: Replicas::up(cluster, plan).await? };
-    let result = Box::pin(installation.there_and_back(first_pod)).await;
-    installation.replicas.with_logs(result.context(name)).await
+    // Simulated pods need addresses that no other pod has used.
+    for (name, way, first_pod) in [("by-chart", Way::Chart, 45_000), ("by-manifests", Way::Manifests, 55_000)] {
+        let plan = Plan { replicas: Some(Vec::new()), rules: RULES.into(), ..Plan::new(name) };
+        let installation = Installation { way, previous, replicas: Replicas::up(cluster, plan).await? };
+
+        let result = Box::pin(installation.there_and_back(first_pod)).await;
+        installation.replicas.with_logs(result.context(name)).await?;
+    }
+    Ok(())
 }
 
 impl Installation<'_> {
@@ -114,17 +67,10 @@ impl Installation<'_> {
         self.apply(Step::Install).await?;
         self.replicas.settled(3).await?;
 
-        let applications = match self.secrets {
-            Secrets::None => Applications::new(setup).await?,
-            Secrets::ForwardOnly | Secrets::BothWays => Applications::with_secrets(setup).await?,
-        };
-
+        let applications = Applications::with_secrets(setup).await?;
         let new = image("init");
         // An image can be changed in place, so each init container meets each sidecar.
-        let mut images = vec![[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, &new]];
-        if self.secrets != Secrets::ForwardOnly {
-            images.push([&new, OLD_INIT]);
-        }
+        let images = [[OLD_INIT, OLD_INIT], [OLD_INIT, &new], [&new, &new], [&new, OLD_INIT]];
 
         let pods = |prefix: &str, kind: Kind| -> Vec<_> {
             images.iter().enumerate().map(|(index, images)| (format!("{prefix}-{index}"), kind, *images)).collect()
@@ -201,13 +147,9 @@ impl Installation<'_> {
         let is_new = step == Step::Upgrade;
         let mut command = Command::new(if is_new { programs::controller()? } else { self.previous.to_owned() });
         command.args(["manifests", "replicated", "--namespace", self.replicas.namespace()]);
-        command.args(["--watch-namespace", self.replicas.setup.name]);
+        command.args(["--watch-namespace", self.replicas.setup.name, "--calls"]);
 
         for mut object in documents(&output_of(&mut command).await?)? {
-            if let Some(config) = object.pointer_mut("/data/kubernetes-vault.yml") {
-                // 941e476 has no flag for it.
-                *config = format!("{}calls: {{address: ':45680'}}\n", config.as_str().unwrap_or_default()).into();
-            }
             if let Some(image) = object.pointer_mut("/spec/template/spec/containers/0/image").filter(|_| !is_new) {
                 *image = OLD_CONTROLLER.into();
             }

@@ -6,7 +6,7 @@
 //! seed. The seed determines the order and length of the faults, but not the timing of real processes: it cannot replay
 //! a run. A failure prints the trace.
 //!
-//! The cases that start from a released controller are ignored without it.
+//! The cases that start from the last release are ignored without it.
 //!
 //! Must never happen: a run that passes although some kind of fault did not happen.
 
@@ -52,23 +52,16 @@ fn main() -> Result<ExitCode> {
         .add("sidecars", tls, access, async move |cluster| sidecars::run(cluster, seed).await.with_context(replay));
     runner.marked(alone).add("followers", plain, access, followers::run);
 
-    let first = releases::named("0.1.0");
-    runner.marked(Marks::NONE.updates());
-    match first.controller() {
-        Some(old) => runner.add("updates", plain, access, async move |cluster| update::run(cluster, &old).await),
-        None => runner.add_ignored("updates", &first.build_command()),
-    }
-
-    for release in releases::since("0.2.0") {
-        let (name, parts) = installations::case_of(release.version)?;
-
-        runner.marked(Marks::NONE.updates());
-        match release.controller() {
-            Some(old) => {
-                runner.add(name, plain, access, async move |cluster| installations::run(cluster, &old, parts).await);
-            }
-            None => runner.add_ignored(name, &release.build_command()),
-        }
+    let updates = Marks::NONE.updates();
+    if let Some(old) = releases::last().controller() {
+        let same = old.clone();
+        runner.marked(updates).add("updates", plain, access, async move |cluster| update::run(cluster, &old).await);
+        runner
+            .marked(updates)
+            .add("installations", plain, access, async move |cluster| installations::run(cluster, &same).await);
+    } else {
+        runner.marked(updates).add_ignored("updates", releases::BUILD_COMMAND);
+        runner.marked(updates).add_ignored("installations", releases::BUILD_COMMAND);
     }
 
     vault_cluster::add_cases(&mut runner, previous_vault, seed);

@@ -1,7 +1,6 @@
-//! Rolling updates from the released version to this one and back, while 50 pods start each second. Then the
-//! upgrade of the format, after which the released version is refused.
+//! Rolling updates from the last release to this version and back, while 50 pods start each second.
 //!
-//! `scripts/released 0.1.0` builds the released controller.
+//! They start from storage that the release wrote, in each format. This version raises format 1 before the rollback.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,18 +14,19 @@ use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::paths::repository;
 use support::programs::controller_image;
+use support::releases;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::helpers::load::{check, delete_pods, run_pod, run_pods};
+use crate::helpers::load::{check, delete_pods, run_pods};
 
 /// The fixture's storage belongs to the service of this case.
 const CASE: &str = "upgrade";
 const RELEASED: &str = "kubernetes-vault/released";
 const REPLICAS: usize = 3;
-/// The number of the first pod in the second part. Its address must be new.
-const SECOND_PODS: u16 = 20_000;
-/// On the node, a folder for each replica.
+/// Each part has this many addresses for its pods, because simulated pods need new ones.
+const PODS_PER_PART: u16 = 10_000;
+/// On the node, with a directory for each replica.
 const DIRECTORY: &str = "/var/lib/upgrade";
 const SEED: &str = "/var/lib/upgrade-seed";
 /// Moves the storage of the fixture into the emptyDir. Later pods of this name find none.
@@ -35,59 +35,40 @@ const TAKE_SEED: &str = "if [ -d /seed/$POD_NAME ]; then cp -r /seed/$POD_NAME/.
 pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     let node = cluster.bed()?.nodes().first().context("no node")?;
     node.add_image(RELEASED, controller_image(released))?;
-    unpack(&node.host_path(&format!("{DIRECTORY}/{NAME}-0"))?)?;
+
     let mut none = persistent_set(DIRECTORY)?;
     none["spec"]["replicas"] = json!(0);
-    let raft = json!({"rollbackWindow": "$ROLLBACK_WINDOW"});
-    let replicas = Replicas::up(cluster, Plan { raft, replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
-    start(&replicas, persistent_set(DIRECTORY)?).await?;
-    there_and_back(&replicas, "kept storage", 0).await?;
-    upgrade(&replicas, SECOND_PODS - 1, "has the format 2 and this version knows 1").await?;
+    let replicas = Replicas::up(cluster, Plan { replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
 
-    stop_all(&replicas).await?;
-    unpack(&node.host_path(&format!("{SEED}/{NAME}-0"))?)?;
-    start(&replicas, seeded_set()?).await?;
-    there_and_back(&replicas, "empty storage", SECOND_PODS).await?;
-    upgrade(&replicas, 2 * SECOND_PODS, "the cluster has the format 2, and this replica knows 1 at most").await?;
-    // The rollback that docs/upgrading.md gives.
-    stop_all(&replicas).await?;
-    replicas.scale(REPLICAS).await?;
-    replicas.settled(REPLICAS).await?;
-    serve_one(&replicas, 2 * SECOND_PODS + 1).await
-}
+    let version = releases::last().version;
+    let mut first_pod = 0;
+    for (format, archive) in [(1, format!("{version}-format-1")), (2, version.to_owned())] {
+        let kept = format!("{DIRECTORY}-{format}");
+        let parts = [("kept", kept.as_str(), persistent_set(&kept)?), ("ephemeral", SEED, seeded_set()?)];
 
-/// Updates without a rollback window. The first replica of a rollback then logs `refusal`, and the others serve `pod`.
-async fn upgrade(replicas: &Replicas, pod: u16, refusal: &str) -> Result<()> {
-    update(replicas, &image("controller"), "0s").await?;
-    let upgraded = eventually("format 2 on all replicas", LIMIT, || async {
-        Ok(replicas.statuses().await?.iter().all(|seen| seen.status["ledger"]["format"] == 2).then_some(()))
-    });
-    replicas.with_logs(upgraded.await).await?;
+        for (storage, directory, set) in parts {
+            unpack(&archive, &node.host_path(&format!("{directory}/{NAME}-0"))?)?;
+            start(&replicas, set).await?;
+            has_format(&replicas, format).await?;
 
-    let metrics = replicas.setup.controller.metrics_of(&replicas.setup.cluster, &format!("{NAME}-0")).await?;
-    ensure!(metrics.contains("\nkubernetesvault_ledger_format 2\n"), "the metric does not show the format");
-
-    set_version(replicas, RELEASED, "").await?;
-    let refused = eventually("refusal of the released version", LIMIT, || async {
-        // A StatefulSet may begin with any replica that is not ready yet.
-        for index in 0..REPLICAS {
-            let log = replicas.setup.cluster.logs(replicas.namespace(), &format!("{NAME}-{index}"), NAME).await;
-            if log.is_ok_and(|log| log.contains(refusal)) {
-                return Ok(Some(()));
-            }
+            there_and_back(&replicas, &format!("format {format}, {storage} storage"), first_pod).await?;
+            stop_all(&replicas).await?;
+            first_pod += PODS_PER_PART;
         }
-
-        Ok(None)
-    });
-
-    replicas.with_logs(refused.await).await?;
-    serve_one(replicas, pod).await
+    }
+    Ok(())
 }
 
-async fn serve_one(replicas: &Replicas, pod: u16) -> Result<()> {
-    let client = &replicas.setup.cluster.client;
-    replicas.with_logs(run_pod(client.clone(), CASE, pod).await).await?;
-    delete_pods(client, CASE).await
+/// Waits until `status` of each replica shows this format, and checks the metric.
+async fn has_format(replicas: &Replicas, format: u8) -> Result<()> {
+    replicas.has_format(format).await?;
+
+    let (setup, line) = (&replicas.setup, format!("\nkubernetesvault_ledger_format {format}\n"));
+    eventually("the format in the metric", LIMIT, || async {
+        let metrics = setup.controller.metrics_of(&setup.cluster, &format!("{NAME}-0")).await?;
+        Ok(metrics.contains(&line).then_some(()))
+    })
+    .await
 }
 
 async fn stop_all(replicas: &Replicas) -> Result<()> {
@@ -103,20 +84,24 @@ async fn start(replicas: &Replicas, mut set: Value) -> Result<()> {
     set["spec"]["replicas"] = json!(1);
     replicas.setup.cluster.apply(&set).await?;
     replicas.settled(1).await?;
-    replicas.scale(REPLICAS).await
+
+    replicas.scale(REPLICAS).await?;
+    replicas.settled(REPLICAS).await.map(drop)
 }
 
 async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Result<()> {
-    replicas.settled(REPLICAS).await?;
     let (before, known) = (snapshot(replicas).await?, replicas.setup.secret_ids().await?.len());
     let client = &replicas.setup.cluster.client;
     let (stop, stopped) = watch::channel(false);
     let workload = tokio::spawn(run_pods(client.clone(), CASE, first, stopped));
 
     let updated = async {
-        update(replicas, &image("controller"), "").await?;
+        update(replicas, &image("controller")).await?;
+        has_format(replicas, 2).await?;
         eventually("new snapshot", LIMIT, || async { Ok((snapshot(replicas).await? > before).then_some(())) }).await?;
-        update(replicas, RELEASED, "").await
+
+        update(replicas, RELEASED).await?;
+        has_format(replicas, 2).await
     };
     let updated = updated.await;
     stop.send_replace(true);
@@ -127,17 +112,13 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
     delete_pods(client, CASE).await
 }
 
-/// Starts a rolling update. An empty `rollback_window` is the default.
-async fn set_version(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
-    let env = json!([{"name": "ROLLBACK_WINDOW", "value": rollback_window}]);
-    let containers = json!([{"name": NAME, "image": image, "env": env}]);
-    replicas.patch_strategic("StatefulSet", &json!({"spec": {"template": {"spec": {"containers": containers}}}})).await
-}
-
 /// Replaces all replicas, one at a time.
-async fn update(replicas: &Replicas, image: &str, rollback_window: &str) -> Result<()> {
+async fn update(replicas: &Replicas, image: &str) -> Result<()> {
     let (old, since) = (replicas.uids().await?, Instant::now());
-    set_version(replicas, image, rollback_window).await?;
+    let containers = json!([{"name": NAME, "image": image}]);
+    let patch = json!({"spec": {"template": {"spec": {"containers": containers}}}});
+
+    replicas.patch_strategic("StatefulSet", &patch).await?;
     replicas.replaced(&old).await?;
     eprintln!("updated to {image} in {:?}", since.elapsed());
     Ok(())
@@ -166,10 +147,10 @@ fn seeded_set() -> Result<Value> {
 }
 
 /// The fixture's next snapshot is due after a few hundred deliveries.
-fn unpack(folder: &Path) -> Result<()> {
-    std::fs::create_dir_all(folder)?;
-    let archive = repository().join("tests/fixtures/released/storage/0.1.0.tar.gz");
-    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder).status()?;
+fn unpack(name: &str, directory: &Path) -> Result<()> {
+    std::fs::create_dir_all(directory)?;
+    let archive = repository().join(format!("tests/fixtures/released/storage/{name}.tar.gz"));
+    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(directory).status()?;
     ensure!(unpacked.success(), "tar: {unpacked}");
     Ok(())
 }

@@ -186,11 +186,7 @@ pub fn acceptor(clients: Arc<dyn ClientCertVerifier>, shows_token: bool) -> Resu
     let certificate = CertificateParams::new(vec!["init".to_owned()])?.self_signed(&key)?;
     let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
 
-    // rustls would choose P-384 for a controller before 0.8.0, which has used X25519 with its own init containers.
-    let mut provider = testbed::tls_provider();
-    provider.kx_groups.retain(|group| group.name() != rustls::NamedGroup::secp384r1);
-
-    let mut config = ServerConfig::builder_with_provider(Arc::new(provider))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(testbed::tls_provider()))
         .with_safe_default_protocol_versions()?
         .with_client_cert_verifier(clients)
         .with_single_cert(vec![certificate.der().clone()], key)?;

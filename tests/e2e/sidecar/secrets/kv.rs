@@ -10,13 +10,12 @@ use support::installation::workload::INIT;
 use support::programs::controller_image;
 use support::releases;
 
-use crate::helpers::clusters::RELEASED;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
 testbed::cases! {
     Testbed: main_job_delivers_kv_secrets,
     OpenBao: main_job_reads_from_a_vault_namespace,
-    #[updates] Released: released_controllers_serve_pods_with_secrets,
+    #[updates] Released: released_controller_serves_pods_with_secrets,
 }
 
 /// Only a file can hold this.
@@ -169,30 +168,26 @@ async fn main_job_reads_from_a_vault_namespace(cluster: Arc<Cluster>) -> Result<
     Ok(())
 }
 
-async fn released_controllers_serve_pods_with_secrets(cluster: Arc<Cluster>) -> Result<()> {
-    for (version, name) in RELEASED.into_iter().zip(["secrets-released", "secrets-previous"]) {
-        let program = releases::named(version).controller().context("the release is not built")?;
-        cluster.bed()?.nodes().first().context("no node")?.add_image(name, controller_image(program))?;
+async fn released_controller_serves_pods_with_secrets(cluster: Arc<Cluster>) -> Result<()> {
+    const NAME: &str = "secrets-released";
 
-        let setup = Setup::up(&cluster, Plan { image: name.to_owned(), secret_id_uses: 0, ..Plan::new(name) }).await?;
-        // Without the `identity` volume, which the first release does not support.
-        let pod = |pod: &str, key: &str| {
-            SecretPod::from_workload(&setup, &setup.pod(pod), &format!("greeting=secret/{name}/greeting#{key}"))
-        };
-        let served = pod("served", "message")?.create().await?;
-        let failing = pod("failing", "missing")?.without_restarts().create().await?;
+    let program = releases::last().controller().context("the release is not built")?;
+    cluster.bed()?.nodes().first().context("no node")?.add_image(NAME, controller_image(program))?;
+    let setup = Setup::up(&cluster, Plan { image: NAME.to_owned(), secret_id_uses: 0, ..Plan::new(NAME) }).await?;
 
-        ensure!(served.running().await?["restartCount"] == 0, "{name}: the init container failed at first");
-        ensure!(served.file("greeting").await? == format!("hello {name}").as_bytes());
+    let pod = |pod: &str, key: &str| SecretPod::new(&setup, pod, &format!("greeting=secret/{NAME}/greeting#{key}"));
+    let served = pod("served", "message")?.create().await?;
+    let failing = pod("failing", "missing")?.without_restarts().create().await?;
 
-        failing.failed(10).await?;
-        for pod in ["served", "failing"] {
-            setup.pod(pod).event("SecretIdDelivered").await?;
-        }
+    ensure!(served.running().await?["restartCount"] == 0, "the init container failed at first");
+    ensure!(served.file("greeting").await? == format!("hello {NAME}").as_bytes());
 
-        ensure!(setup.secret_ids().await?.len() == 2, "{name}: expected one secret_id for each pod");
-        ensure!(setup.logins().await?.len() == 1, "{name}: expected only the token of the pod that runs");
+    failing.failed(10).await?;
+    for pod in ["served", "failing"] {
+        setup.pod(pod).event("SecretIdDelivered").await?;
     }
 
+    ensure!(setup.secret_ids().await?.len() == 2, "expected one secret_id for each pod");
+    ensure!(setup.logins().await?.len() == 1, "expected only the token of the pod that runs");
     Ok(())
 }

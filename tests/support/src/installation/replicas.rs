@@ -134,6 +134,15 @@ impl Replicas {
         Ok(())
     }
 
+    /// Waits until each replica reports this format of the cluster.
+    pub async fn has_format(&self, format: u8) -> Result<()> {
+        let what = format!("format {format} on all replicas");
+        let found = eventually(&what, LIMIT, || async {
+            Ok(self.statuses().await?.iter().all(|seen| seen.status["ledger"]["format"] == format).then_some(()))
+        });
+        self.with_logs(found.await).await
+    }
+
     /// Waits until these pods have new node IDs.
     pub async fn restarted(&self, pods: &[&String], was: &BTreeMap<String, String>) -> Result<()> {
         let found = eventually("replicas with new storage", LIMIT, || async {

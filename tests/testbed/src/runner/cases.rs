@@ -85,7 +85,7 @@ impl Marks {
         Self { is_repeated_on_newer: true, ..self }
     }
 
-    /// `make test-updates` runs it with the released programs, and `make test` does not.
+    /// It needs the programs of the last release, so `scripts/updates` runs it, and `make test` does not.
     pub const fn updates(self) -> Self {
         Self { needs_releases: true, ..self }
     }
