@@ -1,20 +1,17 @@
 //! Queries of operators, which a follower passes to its leader. This package does not read their text.
 //!
-//! A query changes nothing and is never stored, so it needs no new format. An older leader cannot decode the frame: it
-//! counts one bad frame and closes this connection, which carries nothing else.
+//! A query changes nothing and is never stored. It has its own connection.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::rpc::client::{CallError, Link};
-use super::rpc::frame::FrameError;
 use super::rpc::message::{Address, MemberRequest, MemberResponse, Request, Response};
 use super::running::Running;
-use domain::ids::NodeId;
 
 /// The longest query names a pod, and has about 400 bytes.
 pub(super) const MAX_QUERY_BYTES: usize = 4 << 10;
@@ -24,10 +21,6 @@ pub(super) const MAX_ANSWER_BYTES: usize = 512 << 10;
 
 /// Queries that wait at the leader: enough for a few users and a script on each follower.
 pub(super) const MAX_WAITING: usize = 16;
-
-/// A leader that has closed the connection is not asked again for this time, unless there is a new term. Otherwise a
-/// script that polls `status` during an upgrade would fire the alert for bad frames.
-const CLOSED_PAUSE: Duration = Duration::from_secs(300);
 
 /// How often a follower checks that the node that it waits for still leads.
 const LEADER_POLL: Duration = Duration::from_millis(50);
@@ -44,8 +37,6 @@ pub struct Query {
 pub enum QueryError {
     #[error("the leader is changing")]
     LeaderChanges,
-    #[error("the leader closes the connection, probably because it runs an older version")]
-    Closed,
     /// The leader's own words.
     #[error("the leader does not answer: {0}")]
     Unable(String),
@@ -57,8 +48,6 @@ pub enum QueryError {
 pub(super) struct Queries {
     /// `None` until the program has started.
     inbox: Mutex<Option<mpsc::Sender<Query>>>,
-    /// The leader and term of the last closed connection. A process that restarts leads in another term.
-    closed: Mutex<Option<((NodeId, u64), Instant)>>,
 }
 
 impl Queries {
@@ -81,37 +70,29 @@ impl Queries {
         let answer = answered.await.map_err(|_| "it does not know the query, or timed out")?;
         if answer.len() > MAX_ANSWER_BYTES { Err("its answer is too long") } else { Ok(answer) }
     }
+}
 
-    pub(super) async fn ask(&self, running: &Running, text: String, limit: Duration) -> Result<String, QueryError> {
-        let (target, ip) = running.leader().ok_or(QueryError::LeaderChanges)?;
-        let leadership = (target, running.metrics().current_term);
-        if self.closed.lock().is_some_and(|(by, at)| by == leadership && at.elapsed() < CLOSED_PAUSE) {
-            return Err(QueryError::Closed);
+pub(super) async fn ask(running: &Running, text: String, limit: Duration) -> Result<String, QueryError> {
+    let (target, ip) = running.leader().ok_or(QueryError::LeaderChanges)?;
+
+    let links = &running.links;
+    let address = Address { cluster: links.cluster, epoch: links.epoch, source: links.node, target };
+    let request = Request::Member(address, MemberRequest::Query(text));
+    let mut link = Link::new(links.network.clone(), SocketAddr::new(ip, links.port));
+
+    let lost = async {
+        while running.leader().is_some_and(|(leader, _)| leader == target) {
+            sleep(LEADER_POLL).await;
         }
+    };
 
-        let links = &running.links;
-        let address = Address { cluster: links.cluster, epoch: links.epoch, source: links.node, target };
-        let request = Request::Member(address, MemberRequest::Query(text));
-        let mut link = Link::new(links.network.clone(), SocketAddr::new(ip, links.port));
-
-        let lost = async {
-            while running.leader().is_some_and(|(leader, _)| leader == target) {
-                sleep(LEADER_POLL).await;
-            }
-        };
-
-        let response = tokio::select! {
-            response = link.call(&request, limit) => response,
-            () = lost => return Err(QueryError::LeaderChanges),
-        };
-        match response {
-            Ok(Response::Member(MemberResponse::Answer(answer))) => answer.map_err(QueryError::Unable),
-            Ok(_) => Err(QueryError::LeaderChanges),
-            Err(CallError::Frame(_, FrameError::Closed | FrameError::Io(_))) => {
-                *self.closed.lock() = Some((leadership, Instant::now()));
-                Err(QueryError::Closed)
-            }
-            Err(error) => Err(QueryError::Call(error)),
-        }
+    let response = tokio::select! {
+        response = link.call(&request, limit) => response,
+        () = lost => return Err(QueryError::LeaderChanges),
+    };
+    match response {
+        Ok(Response::Member(MemberResponse::Answer(answer))) => answer.map_err(QueryError::Unable),
+        Ok(_) => Err(QueryError::LeaderChanges),
+        Err(error) => Err(QueryError::Call(error)),
     }
 }

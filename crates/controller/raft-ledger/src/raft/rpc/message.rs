@@ -1,8 +1,8 @@
 //! The messages in frames.
 //!
 //! Postcard encodes variants and fields by their order, so it must not change. A change that an older version cannot
-//! read needs a new [`Format`], and a line in [`Request::format`]. The exception is a request that may fail
-//! without harm, such as [`MemberRequest::Query`]. Only [`Request::Raft`] reaches openraft.
+//! read needs a new [`Format`], and a line in [`Request::format`].
+//! Only [`Request::Raft`] reaches openraft.
 
 use std::net::IpAddr;
 
@@ -74,7 +74,7 @@ pub enum MemberRequest {
     Leave,
     /// The sender is about to stop, and accepts no leadership.
     Stops,
-    /// An operator's query. Older versions close the connection.
+    /// An operator's query.
     Query(String),
 }
 

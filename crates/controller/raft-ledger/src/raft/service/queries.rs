@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 use super::Handle;
-use crate::raft::queries::{Query, QueryError};
+use crate::raft::queries::{self, Query, QueryError};
 
 impl Handle {
     /// The queries that this node gets while it leads. The caller limits the time of each.
@@ -16,6 +16,6 @@ impl Handle {
     /// Asks the leader, and waits at most `limit`. `None` if this node leads, or knows no leader.
     pub async fn query_leader(&self, text: String, limit: Duration) -> Option<Result<String, QueryError>> {
         let running = self.ledger.running().filter(|running| !running.is_leader() && running.leader().is_some())?;
-        Some(self.responder.queries.ask(&running, text, limit).await)
+        Some(queries::ask(&running, text, limit).await)
     }
 }

@@ -71,9 +71,8 @@ async fn follower_stops_waiting_for_a_lost_leader() {
     assert!(answer.is_err() && since.elapsed() < LIMIT / 3, "{answer:?} after {:?}", since.elapsed());
 }
 
-// An older version closes the connection after it has read the query.
 #[tokio::test(start_paused = true)]
-async fn leader_that_closes_is_not_asked_in_its_term() {
+async fn leader_is_asked_again_after_a_broken_connection() {
     let (sim, leader, follower) = cluster().await;
     let mut queries = sim.replicas[&leader].handle.queries();
     let (answer, _query) = tokio::join!(ask(&sim, follower, "1"), async {
@@ -82,16 +81,12 @@ async fn leader_that_closes_is_not_asked_in_its_term() {
         sim.cut(follower, &[leader], false);
         query
     });
-    assert!(matches!(answer, Err(QueryError::Closed)), "{answer:?}");
-    assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Closed)) && queries.is_empty());
+    assert!(matches!(answer, Err(QueryError::Call(_))), "{answer:?}");
 
-    let third = sim.replicas[&others(leader)[1]].running().unwrap().identity.node;
-    sim.replicas[&leader].running().unwrap().raft.trigger().transfer_leader(third).await.unwrap();
-    sim.until("another leader", |sim| sim.replicas[&follower].handle.status().unwrap().leader == Some(third)).await;
-    assert!(matches!(ask(&sim, follower, "1").await, Err(QueryError::Unable(_))));
+    tokio::spawn(async move { queries.recv().await.unwrap().answer.send("again".to_owned()) });
+    assert_eq!(ask(&sim, follower, "1").await.unwrap(), "again");
 }
 
-// The first byte must be one that older versions do not know: they would take it for another message.
 #[test]
 fn queries_and_answers_keep_their_format() {
     assert_eq!(postcard::to_allocvec(&MemberRequest::Query("a".to_owned())).unwrap(), b"\x04\x01a");
