@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::format::{LogId, SnapshotMeta, Vote, VoteRequest, to_log_id};
+use super::format::{LogId, SnapshotMeta, Vote, to_log_id};
 use super::ledger::RaftLedger;
 use super::queries::Queries;
 use super::rpc::message::{Address, MemberRequest, MemberResponse, RaftRequest, RaftResponse, Request, Response};
@@ -108,9 +108,7 @@ impl Responder {
             RaftRequest::Append(request) => {
                 Ok(RaftResponse::Append(raft.append_entries(request.try_into()?).await?.into()))
             }
-            RaftRequest::Vote(request) => {
-                Ok(RaftResponse::Vote(raft.vote(running.with_handover_leader(request).into()).await?.into()))
-            }
+            RaftRequest::Vote(request) => Ok(RaftResponse::Vote(raft.vote(request.into()).await?.into())),
             RaftRequest::PreVote(request) => Ok(RaftResponse::Vote(raft.pre_vote(request.into()).await?.into())),
             // Other nodes get this message, too: it tells them that the leader gives up its lease.
             RaftRequest::Transfer(request)
@@ -258,19 +256,6 @@ impl Running {
             cluster: self.identity.cluster,
             committed: metrics.cluster_committed.map_or(0, |log_id| log_id.index()),
         })
-    }
-
-    /// A replica before 0.8.0 does not name the leader that has handed over to it. That leader had the term before.
-    fn with_handover_leader(&self, mut request: VoteRequest) -> VoteRequest {
-        if request.is_handover && request.handed_over_by.is_none() {
-            let own = Vote::from(self.raft.metrics().borrow_watched().vote);
-
-            if own.term.0.checked_add(1) == Some(request.vote.term.0) {
-                request.handed_over_by = Some(own);
-            }
-        }
-
-        request
     }
 
     pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {

@@ -54,7 +54,7 @@ pub struct SnapshotMeta {
     pub last_log_id: Option<LogId>,
     pub membership_log_id: Option<LogId>,
     pub membership: Membership,
-    /// It is always empty, but released versions expect it.
+    /// It is always empty, but it is part of the format.
     unused_id: String,
 }
 
@@ -83,7 +83,7 @@ pub struct VoteRequest {
     pub last_log_id: Option<LogId>,
     /// A leader has asked for this election, and has given up its lease.
     pub is_handover: bool,
-    /// That leader, since 0.8.0. It is the end of the frame, where earlier releases ignore further bytes.
+    /// That leader. The frame of an ordinary election ends before this field.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "unless_absent")]
     pub handed_over_by: Option<Vote>,
 }
@@ -128,7 +128,7 @@ fn unless_absent<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vo
     Ok(Option::deserialize(deserializer).unwrap_or_default())
 }
 
-/// The released formats have an option here, which is never empty.
+/// The format has an option here, which is never empty.
 mod always_some {
     use serde::de::Error as _;
     use serde::{Deserialize, Deserializer, Serializer};

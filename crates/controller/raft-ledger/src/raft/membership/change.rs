@@ -45,7 +45,7 @@ async fn commit(running: &Running, change: Change) -> Result<(), String> {
 }
 
 /// For a change by one voter, openraft would write only the new voters. But the old ones may have committed more
-/// entries, so each replica must find them in its log before it forms the cluster again. Released replicas rely on that.
+/// entries, so each replica must find them in its log before it forms the cluster again.
 pub(in crate::raft) async fn commit_joint(running: &Running, new: BTreeSet<NodeId>) -> Result<(), String> {
     let current = running.metrics().membership_config;
     let old = current.membership().get_joint_config().last().cloned().unwrap_or_default();

@@ -362,9 +362,8 @@ fn messages_between_replicas_keep_their_format() {
     formats.finish();
 }
 
-// Released replicas decode a frame with `postcard::from_bytes`, which ignores further bytes.
 #[test]
-fn leader_of_a_handover_follows_the_released_vote() {
+fn leader_of_a_handover_ends_the_vote_request() {
     let leader = Vote::new_committed(6, NodeId(3));
     let asked = VoteRequest {
         leadership_transfer_from: Some(leader),

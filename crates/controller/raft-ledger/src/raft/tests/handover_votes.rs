@@ -1,6 +1,5 @@
 //! The vote requests of a handover. They may override a lease, but only that of the leader that has given it up.
 
-use std::convert::identity;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -26,11 +25,6 @@ fn handover_request(sim: &Simulation, leader: Vote, successor: u8) -> VoteReques
     let vote = Vote { term: Term(leader.term.0 + 1), node, is_committed: false };
 
     VoteRequest { vote, last_log_id: Some(LONGEST_LOG), is_handover: true, handed_over_by: Some(leader) }
-}
-
-fn as_released(mut request: VoteRequest) -> VoteRequest {
-    request.handed_over_by = None;
-    request
 }
 
 async fn grants(sim: &Simulation, voter: u8, request: VoteRequest) -> bool {
@@ -65,9 +59,7 @@ async fn delayed_vote_does_not_end_the_lease_of_a_newer_leader() {
         sim.until("the other successor has a lease", |sim| sim.ledger(newer).holds_lease(term)).await;
 
         for voter in [old, newer] {
-            let request = || handover_request(&sim, old_vote, delayed);
-            assert!(!grants(&sim, voter, request()).await, "replica {voter}");
-            assert!(!grants(&sim, voter, as_released(request())).await, "replica {voter}");
+            assert!(!grants(&sim, voter, handover_request(&sim, old_vote, delayed)).await, "replica {voter}");
         }
 
         // The voter remembers its vote, although it has forgotten when it last heard the leader.
@@ -81,17 +73,16 @@ async fn delayed_vote_does_not_end_the_lease_of_a_newer_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_handover_of_the_present_leader_overrides_its_lease() {
-    for form in [identity, as_released] {
-        let sim = three().await;
-        let leader = sim.leader().unwrap();
-        let [successor, voter] = others(leader)[..] else { unreachable!("there are three") };
-        let present = vote_of(&sim, leader);
-        let request = |leader| form(handover_request(&sim, leader, successor));
+    let sim = three().await;
+    let leader = sim.leader().unwrap();
+    let [successor, voter] = others(leader)[..] else { unreachable!("there are three") };
+    let present = vote_of(&sim, leader);
+    let request = |leader| handover_request(&sim, leader, successor);
 
-        assert!(!grants(&sim, voter, VoteRequest::new(request(present).vote, Some(LONGEST_LOG))).await);
-        assert!(!grants(&sim, voter, request(Vote { term: Term(present.term.0 + 1), ..present })).await);
-        assert!(grants(&sim, voter, request(present)).await);
-    }
+    assert!(!grants(&sim, voter, VoteRequest::new(request(present).vote, Some(LONGEST_LOG))).await);
+    assert!(!grants(&sim, voter, request(Vote { term: Term(present.term.0 + 1), ..present })).await);
+    assert!(!grants(&sim, voter, VoteRequest { handed_over_by: None, ..request(present) }).await);
+    assert!(grants(&sim, voter, request(present)).await);
 }
 
 // FENCING: a leader acts without a majority until its lease ends.
