@@ -121,7 +121,6 @@ async fn start(rig: &Rig, list: &Arc<List>, identity: &ClusterIdentity, leaders:
             election_max: Duration::from_millis(300),
         },
         grace: Duration::from_secs(600),
-        rollback_window: Duration::ZERO,
         random,
     };
 

@@ -112,7 +112,6 @@ pub(super) async fn start(
             election_max: timing.election_max,
         },
         grace: timing.dead_server_grace,
-        rollback_window: timing.rollback_window,
         random,
     };
 

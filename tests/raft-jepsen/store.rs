@@ -107,7 +107,6 @@ fn each_command_is_synced() -> Result<()> {
                 election_max: Duration::from_millis(300),
             },
             grace: Duration::from_secs(600),
-            rollback_window: Duration::ZERO,
             random: RandomSource::system(),
         });
 

@@ -68,8 +68,7 @@ watch    up to date
 waiting  no pods
 log      committed 8120, applied 8120, last 8121, snapshot none
 ledger   42 entries: 1 open, 41 tombstones
-format   1, no action needed. You can roll back to older versions until all
-         replicas have run this one for raft.rollbackWindow
+format   1, no action needed. The next leader of this version upgrades it
 storage  /var/lib/kubernetes-vault/, 12.3 MiB, ephemeral
 identity a key derived from vault.token
 

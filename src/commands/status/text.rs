@@ -72,10 +72,7 @@ fn cluster_format(format: Format) -> String {
     match format {
         Format(0) => "none".to_owned(),
         Format::NEWEST => format!("{format}, the latest"),
-        _ => format!(
-            "{format}, no action needed. You can roll back to older versions until all replicas have run this one \
-             for raft.rollbackWindow"
-        ),
+        _ => format!("{format}, no action needed. The next leader of this version upgrades it"),
     }
 }
 

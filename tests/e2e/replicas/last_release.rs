@@ -1,4 +1,5 @@
-//! A replica of the last release and one of this version are a quorum, with each kind of identity.
+//! A replica of the last release and one of this version are a quorum, with each kind of identity. The new one
+//! also leads, and raises the format for the old ones.
 
 use std::sync::Arc;
 
@@ -65,16 +66,22 @@ async fn keep_their_quorum(cluster: &Arc<Cluster>, plan: Plan) -> Result<()> {
 
     let replicas = Replicas::up(cluster, Plan { image: OLD_IMAGE.to_owned(), ..plan }).await?;
     replicas.settled(3).await?;
+    replicas.has_format(1).await?;
     update_one(&replicas).await?;
 
-    for (round, apart) in OLD.into_iter().enumerate() {
-        replicas.isolate(apart).await?;
-        replicas.led_without(&[apart]).await?;
-        replicas.serve_new_pods(&format!("round-{round}"), 1).await?;
+    replicas.isolate(OLD[0]).await?;
+    replicas.led_without(&[OLD[0]]).await?;
+    replicas.serve_new_pods("first", 1).await?;
 
-        replicas.heal(apart).await?;
-        replicas.settled(3).await?;
-    }
+    // The replica that returns lacks that delivery, so it cannot win the election.
+    replicas.isolate(OLD[1]).await?;
+    replicas.heal(OLD[0]).await?;
+    ensure!(replicas.led_without(&[OLD[1]]).await? == NEW, "a replica leads without the whole log");
+    replicas.serve_new_pods("second", 1).await?;
+
+    replicas.heal(OLD[1]).await?;
+    replicas.settled(3).await?;
+    replicas.has_format(2).await?;
 
     for pod in replicas.pods().await? {
         let version = replicas.run(&pod, &["--version"]).await?.stdout;

@@ -1,5 +1,5 @@
 //! The ledger as a sequential specification: the reply to each committed command. It is written independently of
-//! `crates/controller/domain/src/ledger.rs`.
+//! `crates/controller/domain/src/ledger.rs`. It has the rules of format 2, because each simulated cluster is new.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +27,7 @@ pub(crate) struct Model {
     instances: BTreeMap<InstanceKey, Instance>,
     /// No run lasts until an instance expires, but a clock may be far ahead.
     latest: Timestamp,
-    upgraded: bool,
-    /// The earliest time of each term's leader since the upgrade.
+    /// The earliest time of each term's leader.
     leaders: BTreeMap<Term, Timestamp>,
 }
 
@@ -37,10 +36,7 @@ impl Model {
     pub(crate) fn apply(&mut self, logged: &LogEntry) -> Reply {
         self.expire(logged);
         let answered = match &logged.command {
-            Command::Upgrade(_) => {
-                self.upgraded = true;
-                Ok(())
-            }
+            Command::Upgrade(_) => Ok(()),
             Command::Claim(claim) if claim.by.term != logged.term => Err(Refused::Fenced),
             Command::Issued(issued) if issued.by.term != logged.term => Err(Refused::Fenced),
             Command::Claim(claim) => {
@@ -76,24 +72,21 @@ impl Model {
             Command::Upgrade(_) => return,
         };
 
-        if self.upgraded {
-            if term != Some(logged.term) {
-                return;
-            }
-
-            self.latest = at;
-            let mut future: Vec<_> =
-                self.instances.values_mut().filter(|one| one.settled() >= Some(at.plus(TOMBSTONE_AGE))).collect();
-            future.sort_by_key(|instance| instance.closed);
-            future.into_iter().rev().take(16).for_each(|instance| instance.closed = Some(at));
-
-            let first = self.leaders.entry(logged.term).and_modify(|first| *first = at.min(*first)).or_insert(at);
-            if at.since(*first).as_secs() < 60 {
-                return;
-            }
+        if term != Some(logged.term) {
+            return;
         }
 
-        self.latest = self.latest.max(at);
+        self.latest = at;
+        let mut future: Vec<_> =
+            self.instances.values_mut().filter(|one| one.settled() >= Some(at.plus(TOMBSTONE_AGE))).collect();
+        future.sort_by_key(|instance| instance.closed);
+        future.into_iter().rev().take(16).for_each(|instance| instance.closed = Some(at));
+
+        let first = self.leaders.entry(logged.term).and_modify(|first| *first = at.min(*first)).or_insert(at);
+        if at.since(*first).as_secs() < 60 {
+            return;
+        }
+
         self.instances.retain(|_, one| one.settled().is_none_or(|closed| self.latest.since(closed) < TOMBSTONE_AGE));
     }
 

@@ -21,9 +21,6 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, seed: u64) -> Result<()> {
     // The checks read from Vault which pod and attempt each secret_id belongs to.
     plan.vault["podMetadata"] = true.into();
 
-    // The upgrade comes among the faults.
-    plan.raft["rollbackWindow"] = "3s".into();
-
     let replicas = Replicas::up(cluster, plan).await?;
     replicas.settled(3).await?;
 

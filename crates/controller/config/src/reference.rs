@@ -245,10 +245,6 @@ pub const KEYS: &[Key] = &[
         "how long a replica that stopped without leaving the cluster stays a voter, unless another one takes \
                   over its vote",
     ),
-    key("raft.rollbackWindow", Kind::Duration, Fallback::Value("24h"), "168h").new_key(
-        "how long the cluster keeps its format once all replicas know a newer one. Until then, you can roll \
-                  back to the earlier version",
-    ),
     key("raft.leaveOnTerminate", Kind::Choice, Fallback::Value("auto"), "always").new_key(
         "whether a replica that is stopped leaves the cluster: `auto` (if its storage is ephemeral), `always` or \
          `never`",

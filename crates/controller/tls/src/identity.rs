@@ -43,23 +43,27 @@ pub enum Channel {
 }
 
 impl Channel {
-    /// The newest first: the server takes the first that the client offers, too.
-    fn protocols(self) -> &'static [(&'static [u8], Format)] {
+    /// The ALPN name, and the format of the frames.
+    fn protocol(self) -> (&'static [u8], Format) {
         match self {
-            Self::Raft => &[(b"kv-raft/2", Format::V2), (b"kv-raft/1", Format::V1)],
-            Self::Gossip => &[(b"kv-gossip/1", Format::V1)],
+            Self::Raft => (b"kv-raft/2", Format::V2),
+            Self::Gossip => (b"kv-gossip/1", Format::V1),
         }
     }
 
     pub fn alpn(self) -> Vec<Vec<u8>> {
-        self.protocols().iter().map(|(name, _)| name.to_vec()).collect()
+        vec![self.protocol().0.to_vec()]
     }
 
     /// The format of the protocol that a handshake has agreed on. TLS accepts a peer that names none. With certificates
     /// from files, that may be another program with the same certificate.
     fn format(self, agreed: Option<&[u8]>) -> io::Result<Format> {
-        let found = self.protocols().iter().find(|(name, _)| Some(*name) == agreed).map(|(_, format)| *format);
-        found.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, rustls::Error::NoApplicationProtocol))
+        let (name, format) = self.protocol();
+        if agreed != Some(name) {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, rustls::Error::NoApplicationProtocol));
+        }
+
+        Ok(format)
     }
 }
 

@@ -131,7 +131,7 @@ pub(crate) fn changes_membership(fault: Fault) -> bool {
 }
 
 /// More classes that a full run has to cover, as consequences of [`all`].
-pub(crate) const REQUIRED: [&str; 30] = [
+pub(crate) const REQUIRED: [&str; 29] = [
     "loss",
     "reordering",
     "clock skew",
@@ -155,7 +155,6 @@ pub(crate) const REQUIRED: [&str; 30] = [
     "answer 503",
     "Go: exit before the answer",
     "fenced",
-    "upgrade between deliveries",
     "a pod without a binding is refused",
     "another pod shows its token",
     "a call is served",

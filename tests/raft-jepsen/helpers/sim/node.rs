@@ -220,8 +220,6 @@ async fn begin(env: &Shared, start: Start, boot: BootId, rng: &mut Rng) -> Begun
         },
         // Ten minutes in production; shorter to save simulated time.
         grace: Duration::from_secs(10),
-        // The upgrade comes before the faults, among them, or never.
-        rollback_window: Duration::from_secs([0, 2, 4, 3_600][(boot.0 % 4) as usize]),
         random: random(rng.fork()),
     });
     (service, (handle, ip, skew), leaderships)

@@ -212,9 +212,9 @@ impl Sim {
         }
 
         let log: Vec<LogEntry> = whole.values().filter_map(|bytes| decode(bytes)).collect();
-        let upgrade = log.iter().position(|logged| matches!(logged.command, Command::Upgrade(_)));
-        if upgrade.is_some_and(|at| at > 0 && at + 1 < log.len()) {
-            self.env.lock().cover("upgrade between deliveries");
+        let mut in_format_1 = log.iter().take_while(|logged| !matches!(logged.command, Command::Upgrade(_)));
+        if let Some(early) = in_format_1.find(|logged| matches!(logged.command, Command::Claim(_))) {
+            self.problems.push(format!("entry {} is a claim before the upgrade to format 2", early.index));
         }
 
         let mut model = Model::default();

@@ -33,7 +33,7 @@ pub struct Raft {
     pub cluster_name: String,
     /// `raft.peers`: all replicas including this one, for runs without Kubernetes. Default: none.
     pub peers: Vec<PeerAddr>,
-    /// `raft.heartbeat`, `raft.electionMin`, `raft.electionMax`, `raft.deadServerGrace` and `raft.rollbackWindow`.
+    /// `raft.heartbeat`, `raft.electionMin`, `raft.electionMax` and `raft.deadServerGrace`.
     pub timing: Timing,
     /// `raft.leaveOnTerminate`: whether a replica leaves the cluster when it is stopped. Default `auto`.
     pub leave_on_terminate: LeaveOnTerminate,

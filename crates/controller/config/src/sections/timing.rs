@@ -15,9 +15,6 @@ const ELECTION: RangeInclusive<Duration> = Duration::from_millis(15)..=Duration:
 /// too long.
 const DEAD_SERVER_GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(30 * 24);
 
-/// A year postpones an upgrade for longer than any replica leads.
-const ROLLBACK_WINDOW: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_hours(365 * 24);
-
 /// Heartbeats that must fit into the shortest election timeout, because one may be lost.
 const HEARTBEATS_PER_ELECTION: u32 = 2;
 
@@ -34,8 +31,6 @@ pub struct Timing {
     pub election_max: Duration,
     /// `raft.deadServerGrace`: how long a voter that stopped without leaving stays a voter. Default `10m`.
     pub dead_server_grace: Duration,
-    /// `raft.rollbackWindow`: how long the cluster keeps its format after an update. Default `24h`.
-    pub rollback_window: Duration,
 }
 
 impl Default for Timing {
@@ -45,7 +40,6 @@ impl Default for Timing {
             election_min: Duration::from_millis(150),
             election_max: Duration::from_millis(300),
             dead_server_grace: Duration::from_mins(10),
-            rollback_window: Duration::from_hours(24),
         }
     }
 }
@@ -58,13 +52,11 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Timing
 
     let election_max = time(section, "electionMax", defaults.election_max, &ELECTION, cx);
     let dead_server_grace = time(section, "deadServerGrace", defaults.dead_server_grace, &DEAD_SERVER_GRACE, cx);
-    let rollback_window = time(section, "rollbackWindow", defaults.rollback_window, &ROLLBACK_WINDOW, cx);
     let timing = Timing {
         heartbeat: heartbeat?,
         election_min: election_min?,
         election_max: election_max?,
         dead_server_grace: dead_server_grace?,
-        rollback_window: rollback_window?,
     };
 
     check(section, &timing, cx);

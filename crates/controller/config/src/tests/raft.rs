@@ -29,17 +29,22 @@ fn defaults() {
     assert_eq!(raft.peers, []);
     assert_eq!(raft.leave_on_terminate, LeaveOnTerminate::Auto);
 
-    let Timing { heartbeat, election_min, election_max, dead_server_grace, rollback_window } = raft.timing;
+    let Timing { heartbeat, election_min, election_max, dead_server_grace } = raft.timing;
     assert_eq!([heartbeat, election_min, election_max].map(|time| time.as_millis()), [60, 150, 300]);
     assert_eq!(dead_server_grace, Duration::from_mins(10));
-    assert_eq!(rollback_window, Duration::from_hours(24));
+}
+
+#[test]
+fn rollback_window_is_an_unknown_key() {
+    let warning = only_warning(&with_raft("rollbackWindow: 24h"));
+    assert!(warning.contains("raft.rollbackWindow") && warning.contains("unknown"), "{warning}");
 }
 
 #[test]
 fn every_key_is_read() {
     let raft = accept(&with_raft(&format!(
         "secrets: [{FIRST}, {SECOND}], clusterName: blue, peers: [kv-0, 'kv-1:45679', '[fd00::1]:45679'], heartbeat: 100ms, \
-         electionMin: 0.5s, electionMax: 1s, deadServerGrace: 1h, rollbackWindow: 0s, leaveOnTerminate: Always"
+         electionMin: 0.5s, electionMax: 1s, deadServerGrace: 1h, leaveOnTerminate: Always"
     )))
     .raft;
     let PeerIdentity::Secrets(first, Some(second)) = &raft.identity else { panic!("another identity") };
@@ -47,10 +52,9 @@ fn every_key_is_read() {
     assert_eq!(raft.cluster_name, "blue");
     assert_eq!(raft.peers.iter().map(ToString::to_string).collect::<Vec<_>>(), ["kv-0", "kv-1", "[fd00::1]"]);
 
-    let Timing { heartbeat, election_min, election_max, dead_server_grace, rollback_window } = raft.timing;
+    let Timing { heartbeat, election_min, election_max, dead_server_grace } = raft.timing;
     assert_eq!([heartbeat, election_min, election_max].map(|time| time.as_millis()), [100, 500, 1000]);
     assert_eq!(dead_server_grace, Duration::from_hours(1));
-    assert_eq!(rollback_window, Duration::ZERO);
     assert_eq!(raft.leave_on_terminate, LeaveOnTerminate::Always);
 }
 
@@ -202,7 +206,6 @@ fn times_must_go_together() {
         ("heartbeat: -60ms", "heartbeat", "must be a duration"),
         ("heartbeat: 0", "heartbeat", "must be a duration"),
         ("electionMax: 2m", "electionMax", "to 60s"),
-        ("rollbackWindow: 7d", "rollbackWindow", "must be a duration"),
         ("deadServerGrace: 0s", "deadServerGrace", "from 1s"),
         ("deadServerGrace: 721h", "deadServerGrace", "to 2592000s"),
     ] {

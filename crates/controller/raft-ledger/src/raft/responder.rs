@@ -22,7 +22,6 @@ use super::types::Snapshot;
 use crate::store::Store;
 use crate::store::marker::Marker;
 use domain::bootstrap::{Bootstrap, LocalNode};
-use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::Command;
 use domain::membership::Member;
@@ -136,20 +135,14 @@ impl Responder {
         Ok(RaftResponse::Snapshot(response.vote.into()))
     }
 
-    async fn member(
-        &self,
-        running: &Running,
-        source: NodeId,
-        format: Format,
-        request: MemberRequest,
-    ) -> MemberResponse {
+    async fn member(&self, running: &Running, source: NodeId, request: MemberRequest) -> MemberResponse {
         if !running.is_leader() {
             return MemberResponse::NotLeader(running.leader());
         }
 
         match request {
             MemberRequest::Present(member) => {
-                running.add_presented(source, member, format);
+                running.add_presented(source, member);
                 MemberResponse::Done
             }
             MemberRequest::Leave => match running.may_leave(source) {
@@ -195,7 +188,7 @@ impl From<Misdirected> for Response {
 
 #[async_trait]
 impl Handler for Responder {
-    async fn answer(&self, format: Format, request: Request) -> Response {
+    async fn answer(&self, request: Request) -> Response {
         match request {
             Request::Probe(probe) => Response::Probe(self.with(|bootstrap| bootstrap.answer(&probe))),
             Request::Raft(address, request) => match self.find_target(&address) {
@@ -207,15 +200,7 @@ impl Handler for Responder {
                 Err(misdirected) => Response::from(misdirected),
             },
             Request::Member(address, request) => match self.find_target(&address) {
-                // The sender logs this text. It is not ready, so a rollout of its version stops.
-                Ok(running) if format < running.format() && matches!(request, MemberRequest::Present(_)) => {
-                    Response::Unable(format!(
-                        "the cluster has the format {}, and this replica knows {format} at most: run the newer version \
-                         again, or empty raftDir of all replicas at once",
-                        running.format()
-                    ))
-                }
-                Ok(running) => Response::Member(self.member(&running, address.source, format, request).await),
+                Ok(running) => Response::Member(self.member(&running, address.source, request).await),
                 Err(misdirected) => misdirected.into(),
             },
         }
@@ -258,7 +243,7 @@ impl Running {
         })
     }
 
-    pub(super) fn add_presented(&self, node: NodeId, member: Member, format: Format) {
+    pub(super) fn add_presented(&self, node: NodeId, member: Member) {
         // Update the address at once: the majority that commits it may need this node.
         self.links.addresses.set_current(node, member.address);
 
@@ -268,7 +253,7 @@ impl Running {
             oldest.map(|node| presented.remove(&node));
         }
 
-        presented.insert(node, RunningNode { member, at: Instant::now(), intent: Intent::Stays, format: Some(format) });
+        presented.insert(node, RunningNode { member, at: Instant::now(), intent: Intent::Stays });
         drop(presented);
         self.wake.notify_one();
     }
@@ -279,7 +264,7 @@ impl Running {
         let mut presented = self.presented.lock();
         let at = Instant::now();
         if let Some(member) = member {
-            presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays, format: None });
+            presented.entry(node).or_insert(RunningNode { member, at, intent: Intent::Stays });
         }
 
         let known = presented.get_mut(&node)?;

@@ -85,8 +85,6 @@ pub(super) struct RunningNode {
     pub(super) member: Member,
     pub(super) at: Instant,
     pub(super) intent: Intent,
-    /// The newest format that it and this node know. `None` until it has presented itself.
-    pub(super) format: Option<Format>,
 }
 
 /// What a node is about to do. Each intent includes those before it.

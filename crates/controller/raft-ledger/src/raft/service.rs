@@ -64,8 +64,6 @@ pub struct Options {
     pub timings: Timings,
     /// `raft.deadServerGrace`.
     pub grace: Duration,
-    /// `raft.rollbackWindow`.
-    pub rollback_window: Duration,
     pub random: RandomSource,
 }
 
@@ -267,7 +265,7 @@ impl Service {
 
         let mut tasks = JoinSet::new();
         tasks.spawn(leader::run(running.clone(), *boot, self.leaderships.clone()));
-        tasks.spawn(reconcile::run(running.clone(), directory.clone(), grace, self.options.rollback_window));
+        tasks.spawn(reconcile::run(running.clone(), directory.clone(), grace));
         tasks.spawn(open_links::run(running.clone()));
 
         let membership = MembershipTask {

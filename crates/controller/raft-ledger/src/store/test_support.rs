@@ -30,7 +30,8 @@ struct Disk {
     boots: u64,
     writes: u64,
     syncs: u64,
-    fail_write: bool,
+    /// The write fails that follows this many others.
+    fail_write: Option<u64>,
     fail_sync: bool,
 }
 
@@ -84,7 +85,13 @@ impl MemEngine {
 
     /// Makes the next write fail without an effect.
     pub fn fail_next_write(&self) {
-        self.disk.lock().fail_write = true;
+        self.fail_write_after(0);
+    }
+
+    /// The same after this many successful writes.
+    pub fn fail_write_after(&self, writes: u64) {
+        let mut disk = self.disk.lock();
+        disk.fail_write = Some(disk.writes + writes);
     }
 
     /// Makes the next sync fail without an effect.
@@ -152,7 +159,8 @@ fn apply(image: &mut Image, batch: Batch) {
 impl Engine for MemEngine {
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
         let mut disk = self.running("a write")?;
-        if std::mem::take(&mut disk.fail_write) {
+        if disk.fail_write == Some(disk.writes) {
+            disk.fail_write = None;
             return Err(failure("a write", MemFailure::Injected));
         }
 

@@ -36,20 +36,20 @@ async fn another_alpn_protocol_is_rejected() {
 }
 
 #[tokio::test]
-async fn replicas_agree_on_the_newest_common_format() {
+async fn replicas_agree_only_on_format_2() {
     let own = identity();
-    for (known, format) in [(&[1][..], Format::V1), (&[2, 1], Format::V2), (&[99, 2, 1], Format::NEWEST)] {
+    for (known, format) in [(&[1][..], None), (&[2, 1], Some(Format::V2)), (&[99, 2], Some(Format::V2))] {
         let (mut client, mut server) = ((*own.client(Channel::Raft)).clone(), (*own.server(Channel::Raft)).clone());
         client.alpn_protocols = known.iter().map(|number| format!("kv-raft/{number}").into()).collect();
         server.alpn_protocols.clone_from(&client.alpn_protocols);
 
         let (near, far) = duplex(PIPE_BYTES);
         let peer = TlsConnector::from(Arc::new(client)).connect(ClusterIdentity::server_name(), near);
-        assert_eq!(tokio::join!(own.accept(Channel::Raft, far), peer).0.unwrap().format, format);
+        assert_eq!(tokio::join!(own.accept(Channel::Raft, far), peer).0.ok().map(|stream| stream.format), format);
 
         let (near, far) = duplex(PIPE_BYTES);
         let peer = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(far);
-        assert_eq!(tokio::join!(own.connect(Channel::Raft, near), peer).0.unwrap().format, format);
+        assert_eq!(tokio::join!(own.connect(Channel::Raft, near), peer).0.ok().map(|stream| stream.format), format);
     }
 }
 

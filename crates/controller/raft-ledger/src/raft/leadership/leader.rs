@@ -1,19 +1,26 @@
 //! Reports when this node's leadership begins and ends.
 //!
 //! Leader work starts only after this node has applied an entry of its own term: then its ledger has everything that
-//! earlier leaders committed.
+//! earlier leaders committed. It also waits until the cluster has the newest format, so it never uses older rules.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::raft::ledger::PROPOSE_LIMIT;
 use crate::raft::running::Running;
 use delivery::ports::Leadership;
+use domain::format::Format;
 use domain::ids::{BootId, Term};
-use domain::ledger::Proposer;
+use domain::ledger::{Command, Proposer};
+
+/// A leader that hands over refuses each proposal at once, so the next attempt must wait.
+const UPGRADE_RETRY: Duration = Duration::from_millis(100);
 
 /// Sends each leadership of this node, until Raft stops. The token of a leadership is cancelled when it ends, also when
 /// this future is dropped: a node that starts over may have led until then.
@@ -32,6 +39,11 @@ pub(crate) async fn run(running: Arc<Running>, boot: BootId, leaderships: mpsc::
         if let (Some(term), None) = (leads_in, &current)
             && running.applied_term() == Some(term)
         {
+            if running.format() < Format::NEWEST {
+                upgrade(&running).await;
+                continue;
+            }
+
             tracing::info!(term = term.0, "this replica leads");
             let leadership = Leadership { author: Proposer { term, boot }, ended: CancellationToken::new() };
             current = Some((term, leadership.ended.clone().drop_guard()));
@@ -43,5 +55,19 @@ pub(crate) async fn run(running: Arc<Running>, boot: BootId, leaderships: mpsc::
         if metrics.changed().await.is_err() {
             break;
         }
+    }
+}
+
+/// It need not ask the members first, because replicas connect only if both know the newest format.
+async fn upgrade(running: &Running) {
+    let format = Format::NEWEST;
+
+    match timeout(PROPOSE_LIMIT, running.propose(Command::Upgrade(format))).await {
+        Ok(Ok(_)) => tracing::info!(%format, "the cluster now has the newest format"),
+        Ok(Err(cause)) => {
+            tracing::debug!(cause = cause.to_string(), "cannot upgrade the cluster's format");
+            sleep(UPGRADE_RETRY).await;
+        }
+        Err(_) => tracing::info!("cannot upgrade the cluster's format: a majority does not answer in time"),
     }
 }

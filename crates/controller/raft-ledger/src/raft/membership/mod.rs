@@ -1,4 +1,4 @@
-//! How nodes join and leave a cluster, and how a cluster is upgraded or formed again.
+//! How nodes join and leave a cluster, and how a cluster is formed again.
 
 pub(crate) mod change;
 pub(crate) mod reconcile;
@@ -7,4 +7,3 @@ pub(crate) mod reform;
 pub(crate) mod rounds;
 pub(crate) mod stopping;
 pub(crate) mod task;
-pub(crate) mod upgrade;

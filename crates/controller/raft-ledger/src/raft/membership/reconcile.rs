@@ -12,7 +12,6 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use super::change::make;
-use super::upgrade::Upgrade;
 use crate::raft::ports::{Directory, unlisted_members};
 use crate::raft::running::{Intent, Running};
 use domain::ids::{NodeId, PodUid};
@@ -32,17 +31,12 @@ const LIST_EVERY_URGENT: Duration = Duration::from_secs(2);
 const PRESENTED_FOR: Duration = Duration::from_secs(30);
 
 /// Reconciles while this node leads.
-pub(crate) async fn run(
-    running: Arc<Running>,
-    directory: Arc<dyn Directory>,
-    grace: Duration,
-    rollback_window: Duration,
-) {
+pub(crate) async fn run(running: Arc<Running>, directory: Arc<dyn Directory>, grace: Duration) {
     // On a leader, these do not change with each entry, unlike the full metrics.
     let mut metrics = running.raft.server_metrics();
     loop {
         while metrics.borrow_watched().state == ServerState::Leader {
-            while_leading(&running, &directory, grace, Upgrade::new(rollback_window)).await;
+            while_leading(&running, &directory, grace).await;
             // The full metrics, which `while_leading` reads, may change a moment later.
             yield_now().await;
         }
@@ -53,7 +47,7 @@ pub(crate) async fn run(
     }
 }
 
-async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace: Duration, mut upgrade: Upgrade) {
+async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace: Duration) {
     let mut changed = directory.changed();
     let mut list: Option<(Option<Vec<Listed>>, Instant)> = None;
     let mut gone = BTreeSet::new();
@@ -85,7 +79,6 @@ async fn while_leading(running: &Running, directory: &Arc<dyn Directory>, grace:
             }
         }
 
-        upgrade.propose_if_due(running).await;
         tokio::select! {
             () = running.wake.notified() => {}
             // This marks the change as seen, so the list has to be dropped here.
@@ -134,12 +127,9 @@ struct View {
 
 impl View {
     fn of(running: &Running) -> Self {
-        let format = running.format();
         let mut shown: Vec<_> = {
             let mut all = running.presented.lock();
             all.retain(|_, presented| presented.at.elapsed() < PRESENTED_FOR);
-            // An older version may have presented itself just before an upgrade.
-            all.retain(|_, presented| presented.format.is_none_or(|newest| newest >= format));
             all.iter().map(|(node, presented)| (presented.at, *node, presented.member.clone())).collect()
         };
 

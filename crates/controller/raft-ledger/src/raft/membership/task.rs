@@ -16,7 +16,6 @@ use crate::raft::ports::{Directory, unlisted_members};
 use crate::raft::rpc::message::{MemberRequest, MemberResponse};
 use crate::raft::running::{Identity, Running};
 use domain::bootstrap::Decision;
-use domain::format::Format;
 use domain::ids::{Epoch, NodeId, PodUid};
 use domain::membership::{Member, Progress};
 use domain::peers::{Answer, Listed, ProbeResult};
@@ -153,7 +152,7 @@ impl MembershipTask {
         let Some(member) = self.myself.clone() else { return false };
         if self.running.is_leader() {
             if !stops {
-                self.running.add_presented(self.running.identity.node, member, Format::NEWEST);
+                self.running.add_presented(self.running.identity.node, member);
             }
             return true;
         }

@@ -24,7 +24,6 @@ use super::message::{Address, RaftRequest, RaftResponse, Request, Response};
 use super::network::{Connection, Network};
 use crate::raft::settings::SNAPSHOT_LIMIT;
 use crate::raft::types::{Snapshot, TypeConfig, Vote};
-use crate::store::codec;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::membership::Member;
 use util::causes::with_causes;
@@ -128,11 +127,6 @@ impl Link {
 }
 
 async fn ask(connection: &mut Connection, request: &Request, pieces: &[u8]) -> Result<Response, FrameError> {
-    let needed = request.format().max(codec::format_of(pieces));
-    if needed > connection.format {
-        return Err(FrameError::Format { found: needed, agreed: connection.format });
-    }
-
     frame::write(connection, request).await?;
     for piece in pieces.chunks(PIECE_BYTES) {
         frame::write_bytes(connection, piece).await?;

@@ -1,17 +1,15 @@
 //! The messages in frames.
 //!
-//! Postcard encodes variants and fields by their order, so it must not change. A change that an older version cannot
-//! read needs a new [`Format`], and a line in [`Request::format`].
-//! Only [`Request::Raft`] reaches openraft.
+//! Postcard encodes variants and fields by their order, so it must not change. A change that the last release cannot
+//! read needs a new [`domain::format::Format`]. Only [`Request::Raft`] reaches openraft.
 
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
 use crate::raft::format::{
-    AppendRequest, AppendResponse, Entry, SnapshotMeta, TransferRequest, Vote, VoteRequest, VoteResponse,
+    AppendRequest, AppendResponse, SnapshotMeta, TransferRequest, Vote, VoteRequest, VoteResponse,
 };
-use domain::format::Format;
 use domain::ids::{ClusterId, Epoch, NodeId};
 use domain::ledger::{Command, Reply};
 use domain::membership::Member;
@@ -35,18 +33,6 @@ pub enum Request {
     Member(Address, MemberRequest),
     /// Asks a node for its identity and its cluster. Allowed to every node with the identity for peers.
     Probe(Probe),
-}
-
-impl Request {
-    /// The oldest format that has this request.
-    pub fn format(&self) -> Format {
-        match self {
-            Self::Raft(_, RaftRequest::Append(append)) => {
-                append.entries.iter().map(Entry::format).fold(Format::V1, Ord::max)
-            }
-            _ => Format::V1,
-        }
-    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

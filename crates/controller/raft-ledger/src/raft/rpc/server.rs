@@ -19,7 +19,6 @@ use super::peer_listener::{AdmissionError, PeerListener};
 use crate::raft::format::{SnapshotMeta, Vote};
 use crate::raft::peer_labels::PeerLabels;
 use crate::raft::storage::snapshot;
-use domain::format::Format;
 use domain::ids::NodeId;
 use util::connection_limit::Slot;
 
@@ -35,8 +34,7 @@ const IDLE_LIMIT: Duration = Duration::from_secs(120);
 
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
-    /// `format`: the newest that the sender and this node know.
-    async fn answer(&self, format: Format, request: Request) -> Response;
+    async fn answer(&self, request: Request) -> Response;
 
     async fn install(&self, address: Address, vote: Vote, meta: SnapshotMeta, data: Vec<u8>) -> Response;
 
@@ -177,7 +175,7 @@ impl Server {
                     let data = read_pieces(connection, bytes).await?;
                     self.handler.install(address, vote, meta, data).await
                 }
-                request => self.handler.answer(connection.format, request).await,
+                request => self.handler.answer(request).await,
             };
             frame::write(connection, &response).await?;
 

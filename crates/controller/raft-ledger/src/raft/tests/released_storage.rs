@@ -2,17 +2,17 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use tempfile::TempDir;
 
 use super::clusters::claim_at_leader;
 use super::simulation::Simulation;
+use crate::raft::storage::state_machine::Machine;
 use crate::store::rocks::RocksEngine;
 use crate::store::{Family, Store, keys};
 use domain::format::Format;
 use domain::ids::{AttemptId, ContainerId, InstanceKey};
-use domain::ledger::{AttemptState, Ledger, LedgerRules, Reply, Verdict};
+use domain::ledger::{AttemptState, Ledger, Reply, Verdict};
 
 const OWNER: &str = "upgrade-system/kubernetes-vault/";
 const DELIVERIES: u64 = 2_300;
@@ -71,12 +71,8 @@ fn each_format_and_the_last_release_have_storage() {
 #[tokio::test(start_paused = true)]
 async fn released_storage_opens_grows_and_upgrades() {
     for name in ["0.1.0", "0.9.0-format-1"] {
-        let (sim, _directory) = open_and_grow(name, Format::V1, 57).await;
-
-        let mut expected = ledger(&sim, 1);
-        assert_eq!(expected.format(), Format::V1);
-        expected.rules = LedgerRules::V2 { leader: None };
-        sim.until("the same entries in format 2", |sim| (1..=3).all(|n| ledger(sim, n) == expected)).await;
+        println!("the storage of {name}");
+        open_and_grow(name, Format::V1, 57).await;
     }
 }
 
@@ -91,18 +87,18 @@ async fn released_storage_of_format_2_opens_and_grows() {
     }
 }
 
-/// Starts a replica on the storage, checks its ledger, and adds two more replicas.
-async fn open_and_grow(version: &str, format: Format, tombstones: usize) -> (Simulation, TempDir) {
+/// Starts a replica on the storage of this format, checks its ledger, and adds two more replicas.
+async fn open_and_grow(version: &str, format: Format, tombstones: usize) {
     let dir = unpack(version);
     let store = Store::inline(RocksEngine::open(dir.path()).unwrap());
     assert!(store.last(Family::Snapshot).unwrap().is_some());
+    assert_eq!(Machine::load(store.clone()).unwrap().1.read(|applied| applied.ledger.format()), format);
 
     let mut sim = Simulation::new();
     sim.lasting = true;
-    sim.rollback_window = Duration::from_secs(10);
     sim.list(&[1]);
     sim.start_on(1, store.clone(), OWNER).await;
-    sim.until("a leader", |sim| sim.leader() == Some(1)).await;
+    sim.replicas.get_mut(&1).unwrap().leaderships.recv().await.unwrap();
 
     let read = ledger(&sim, 1);
     let over = Some(vec![AttemptState::Over(Verdict::Accepted)]);
@@ -116,7 +112,7 @@ async fn open_and_grow(version: &str, format: Format, tombstones: usize) -> (Sim
 
     assert_eq!(states(&read, DELIVERIES + 3), over);
     assert_eq!((read.open().count(), read.tombstones()), (3, tombstones));
-    assert_eq!(read.format(), format);
+    assert_eq!(read.format(), Format::V2);
 
     let last = || store.last(Family::Log).unwrap().and_then(|(key, _)| keys::log_index(&key)).unwrap();
     let before = last();
@@ -130,6 +126,4 @@ async fn open_and_grow(version: &str, format: Format, tombstones: usize) -> (Sim
         sim.voters() == 3 && [2, 3].iter().all(|n| ledger(sim, *n) == ledger(sim, 1))
     })
     .await;
-
-    (sim, dir)
 }

@@ -95,7 +95,6 @@ pub(super) struct Simulation {
     pub(super) replicas: BTreeMap<u8, Replica>,
     /// Whether storage outlives its pod.
     pub(super) lasting: bool,
-    pub(super) rollback_window: Duration,
     /// How many times the pod of each replica was replaced.
     pods: BTreeMap<u8, u8>,
     counter: Arc<std::sync::atomic::AtomicU64>,
@@ -115,7 +114,6 @@ impl Simulation {
             engines: BTreeMap::new(),
             replicas: BTreeMap::new(),
             lasting: false,
-            rollback_window: Duration::MAX,
             pods: BTreeMap::new(),
             counter: Arc::new(1.into()),
         }
@@ -154,6 +152,11 @@ impl Simulation {
         self.engines[&n].fail_next_write();
     }
 
+    /// Lets replica `n` write this many times, and makes the next write fail.
+    pub(super) fn fill_disk_after(&self, n: u8, writes: u64) {
+        self.engines[&n].fail_write_after(writes);
+    }
+
     /// Copies the storage of replica `n`.
     pub(super) fn back_up(&self, n: u8) -> MemEngine {
         self.engines[&n].copy()
@@ -171,11 +174,6 @@ impl Simulation {
 
     pub(super) fn pod(&self, n: u8, state: PodState) {
         self.peer_list.pods.lock().insert(self.address_and_uid(n).1, state);
-    }
-
-    /// Replica `n` offers only format 1, until its pod is replaced.
-    pub(super) fn give_old_version(&self, n: u8) {
-        self.network.lock().old_version.insert(self.address_and_uid(n).0);
     }
 
     pub(super) fn give_new_secret(&self, n: u8) {
@@ -225,7 +223,6 @@ impl Simulation {
                 election_max: Duration::from_millis(300),
             },
             grace: GRACE,
-            rollback_window: self.rollback_window,
             random,
         };
 

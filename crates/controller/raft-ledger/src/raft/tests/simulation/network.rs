@@ -23,8 +23,6 @@ pub(super) struct NetworkState {
     pub(super) cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Replicas with the new secret. They can connect only to each other.
     pub(super) new_secret: BTreeSet<IpAddr>,
-    /// Replicas that offer only format 1.
-    pub(super) old_version: BTreeSet<IpAddr>,
     pub(super) links: Vec<((IpAddr, IpAddr), AbortHandle)>,
 }
 
@@ -73,13 +71,11 @@ impl Network for SimNetwork {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
 
-        let is_old = !self.network.lock().old_version.is_disjoint(&[self.from, address.ip()].into());
-        let format = if is_old { Format::V1 } else { Format::NEWEST };
-        dialled.send((self.from, Connection::new(server_end, format))).await.map_err(|_| refused)?;
+        dialled.send((self.from, Connection::new(server_end, Format::NEWEST))).await.map_err(|_| refused)?;
 
         let link = tokio::spawn(async move { drop(copy_bidirectional(&mut near, &mut far).await) });
         self.network.lock().links.push(((self.from, address.ip()), link.abort_handle()));
-        Ok(Connection::new(client_end, format))
+        Ok(Connection::new(client_end, Format::NEWEST))
     }
 
     async fn diagnose(&self, _address: SocketAddr, error: &io::Error) -> ProbeError {
