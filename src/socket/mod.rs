@@ -75,7 +75,6 @@ pub(crate) enum Request {
         /// Recover the cluster if possible.
         confirm: bool,
         /// Voters that are permanently lost.
-        #[serde(default)]
         lost: Vec<NodeId>,
     },
 }

@@ -24,7 +24,6 @@ pub(crate) struct Explanation {
     pub(crate) events_incomplete: Option<String>,
     pub(crate) advice: Vec<String>,
     /// The pod of the replica whose knowledge this is.
-    #[serde(default)]
     pub(crate) answered_by: String,
 }
 

@@ -13,7 +13,6 @@ pub(crate) struct Recovery {
     pub(crate) peers: Vec<Peer>,
     pub(crate) verdict: Verdict,
     /// The recovery was refused because the cluster works.
-    #[serde(default)]
     pub(crate) has_leader: bool,
 }
 

@@ -32,18 +32,13 @@ pub(crate) struct Status {
     pub(crate) log: Log,
     pub(crate) members: Vec<Member>,
     /// `None` while this replica can use Vault.
-    #[serde(default)]
     pub(crate) vault: Option<String>,
     /// This says why pods and peers refuse the certificate in use.
-    #[serde(default)]
     pub(crate) certificate: Option<String>,
     /// `None` while the watch on pods is up to date.
-    #[serde(default)]
     pub(crate) watch: Option<String>,
     /// On the leader: a pod whose calls or reports come from another address than its own.
-    #[serde(default)]
     pub(crate) wrong_address: Option<String>,
-    #[serde(default)]
     pub(crate) waiting: Waiting,
     pub(crate) ledger: Ledger,
     pub(crate) storage: Storage,
@@ -52,13 +47,10 @@ pub(crate) struct Status {
     /// How peers authenticate each other, in words: "a key derived from vault.token".
     pub(crate) identity: String,
     /// Milliseconds since a peer of another cluster behind the same service was met; `None` if there was none recently.
-    #[serde(default)]
     pub(crate) another_cluster_met_ms: Option<u64>,
     /// The leader's own status, if this replica follows it.
-    #[serde(default)]
     pub(crate) leader_status: Option<Box<Status>>,
     /// Why a follower does not have the leader's status.
-    #[serde(default)]
     pub(crate) leader_error: Option<String>,
 }
 
@@ -135,7 +127,6 @@ pub(crate) struct Ledger {
     /// Finished deliveries that are still remembered.
     pub(crate) tombstones: u64,
     /// The cluster's format; 0 outside of a cluster.
-    #[serde(default)]
     pub(crate) format: u8,
 }
 

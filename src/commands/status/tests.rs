@@ -236,15 +236,6 @@ fn follower_reports_the_problems_of_its_leader() {
 }
 
 #[test]
-fn answers_of_earlier_versions_are_accepted() {
-    let mut json = serde_json::to_value(healthy()).unwrap();
-    for added in ["anotherClusterMetMs", "leaderStatus", "leaderError", "vault", "watch", "waiting", "wrongAddress"] {
-        json.as_object_mut().unwrap().remove(added).unwrap();
-    }
-    assert_eq!(serde_json::from_value::<Status>(json).unwrap(), healthy());
-}
-
-#[test]
 fn a_forming_replica_reports_its_reasons() {
     let mut status = healthy();
     status.role = Role::Forming;
