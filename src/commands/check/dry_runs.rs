@@ -86,7 +86,7 @@ async fn config_maps(kube: &Client, config: &Config, tried: &[&String], is_named
     findings
 }
 
-/// A ConfigMap from Git, or one that a released controller has written.
+/// A ConfigMap that the controller does not write, for example one from Git, may lack the address of Vault.
 async fn without_vault(kube: &Client, config: &Config, tried: &[&String]) -> Option<Finding> {
     let writer = options::ca_writer(config, kube);
     let results = join_all(tried.iter().map(|namespace| writer.lacks_vault(namespace))).await;

@@ -1,7 +1,7 @@
 //! Which calls get a `secret_id`. A pod calls if its token nears its maximum TTL, or if no push reaches it.
 //!
 //! Each call has its own entry in the ledger, with one attempt. The key has the second of the call, or the next free
-//! one, so that every leader finds a pod's recent calls without a search, and older replicas can store the entry.
+//! one, so that every leader finds a pod's recent calls without a search.
 
 use std::net::IpAddr;
 use std::time::Duration;
