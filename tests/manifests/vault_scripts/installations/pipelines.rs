@@ -1,4 +1,4 @@
-//! The scripts of 0.8.0 stop only on evidence, and need no new permission.
+//! The scripts for pipelines stop only on evidence, and work with a narrow policy.
 
 use anyhow::{Result, ensure};
 use testbed::Testbed;
