@@ -68,8 +68,7 @@ impl KeyExchange {
             return "";
         }
 
-        " (if a firewall or proxy drops long TLS hellos, set VAULT_TLS_KEY_EXCHANGE=classical, or vault.keyExchange in \
-         the chart)"
+        " (if a firewall or proxy drops long TLS hellos, set VAULT_TLS_KEY_EXCHANGE=classical: see docs/vault.md)"
     }
 }
 

@@ -26,6 +26,6 @@ pub enum Error {
     VaultFile(PathBuf, #[source] std::io::Error),
     #[error("cannot read the path in {0}")]
     VaultPath(&'static str, #[source] std::io::Error),
-    #[error("cannot use {0}. Correct it, and check with `vault status`. The cause")]
+    #[error("cannot use {0}. Correct it. The cause")]
     VaultSetting(&'static str, #[source] Cause),
 }

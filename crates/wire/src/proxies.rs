@@ -74,12 +74,13 @@ impl ProxyAddress {
     pub fn new(setting: &'static str, address: &str) -> Result<Self, PasswordNotEncoded> {
         let (scheme, rest) = address.trim().split_once("://").unwrap_or(("http", address.trim()));
 
-        // The parser of `url` takes a backslash for a slash.
-        if rest.split_once(['/', '\\', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
+        if rest.split_once(['/', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
             return Err(PasswordNotEncoded(setting));
         }
 
-        Ok(Self { setting, url: Zeroizing::new([&scheme.to_ascii_lowercase(), "://", rest].concat()) })
+        // A Windows account is `DOMAIN\user`, and the crate `url` would take that backslash for a slash.
+        let rest = Zeroizing::new(rest.replace('\\', "%5C"));
+        Ok(Self { setting, url: Zeroizing::new([&scheme.to_ascii_lowercase(), "://", &rest].concat()) })
     }
 }
 
@@ -102,6 +103,12 @@ mod tests {
     }
 
     #[test]
+    fn backslash_belongs_to_the_user_name() {
+        let url = choose(&[("HTTPS_PROXY", r"CORP\me:a@proxy")], true, "vault").unwrap();
+        assert_eq!(url.unwrap(), "http://CORP%5Cme:a@proxy");
+    }
+
+    #[test]
     fn loopback_and_no_proxy_are_reached_directly() {
         let all = [("HTTP_PROXY", "a:1"), ("no_proxy", "[fd00::1]:8200,[fd00::2]:8201")];
 
@@ -112,7 +119,7 @@ mod tests {
 
     #[test]
     fn password_that_ends_the_host_is_refused_and_not_shown() {
-        for bad in ["http://user:12#hunter@proxy", "user:12/hunter@proxy", "hunter?12@proxy", r"me:12\hunter@proxy"] {
+        for bad in ["http://user:12#hunter@proxy", "user:12/hunter@proxy", "hunter?12@proxy"] {
             let error = choose(&[("HTTPS_PROXY", bad)], true, "vault").unwrap_err().to_string();
             assert!(error.starts_with("HTTPS_PROXY") && !error.contains("hunter") && !error.contains("12"), "{error}");
 

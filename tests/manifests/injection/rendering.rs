@@ -110,6 +110,12 @@ pub(super) fn removed_defaults() -> Result<()> {
         ensure!(error.contains(&format!("missing property '{key}'")), "{removed}: {error}");
     }
 
+    for parent in ["injection", "watcher"] {
+        let removed = format!("--set={parent}.resources.requests=null,{parent}.resources.limits=null");
+        let error = String::from_utf8(template("a", &[ENABLED, &removed])?.stderr)?;
+        ensure!(error.contains(&format!("/{parent}/resources")), "{removed}: {error}");
+    }
+
     Ok(())
 }
 
@@ -126,7 +132,7 @@ pub(super) fn key_exchange() -> Result<()> {
     let mut kinds = with_variable("classical")?;
     kinds.sort_by_key(Value::to_string);
     let policy = "MutatingAdmissionPolicy";
-    ensure!(kinds == ["Deployment", policy, policy, "Pod", "StatefulSet"], "{kinds:?}");
+    ensure!(kinds == ["Deployment", policy, policy, "StatefulSet"], "{kinds:?}");
 
     // `--reuse-values` from the last release lacks the value.
     ensure!(with_variable("null")?.is_empty() && with_variable("post-quantum")?.is_empty());

@@ -21,6 +21,7 @@ use super::options::{Ca, Login, Options};
 use super::secret_id::capabilities::{capabilities, grants};
 use super::transport::ca;
 use super::transport::client::Client;
+use super::transport::http_status::classify;
 use super::transport::proxies;
 use super::transport::request::{ApiPath, Request};
 use super::transport::tls::config_for;
@@ -128,11 +129,12 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
         whole.exchange(&Request::get(ApiPath::default().then("sys/health"))).await.map_err(SetupError::Retryable)?;
     findings.push(Finding::ok(Group::Vault, format!("{} answers{}", options.address, verified_by(options, &url))));
 
-    let health = match response.is_html() {
-        true => {
-            check::vault::error(&VaultError::Unavailable { status: response.status, retry_after: None, words: None })
-        }
-        false => check::vault::health(response.status),
+    let health = if !response.hint.is_empty() {
+        check::vault::error(&classify(&response))
+    } else if response.is_html() {
+        check::vault::error(&VaultError::Unavailable { status: response.status, retry_after: None, words: None })
+    } else {
+        check::vault::health(response.status)
     };
     let serves = health.level < Level::Error;
     findings.push(health);

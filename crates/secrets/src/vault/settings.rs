@@ -161,7 +161,9 @@ impl Settings<'_> {
 
         let invalid = |error| Error::VaultSetting("VAULT_CACERT or another TLS setting", error);
         let trust = self.trust(vault, &self.cas()?).map_err(invalid)?;
-        let tls = tls::config(trust, &identity, key_exchange).map_err(invalid)?;
+
+        let setting = if identity.is_empty() { "the system's CAs" } else { "VAULT_CLIENT_CERT or VAULT_CLIENT_KEY" };
+        let tls = tls::config(trust, &identity, key_exchange).map_err(|error| Error::VaultSetting(setting, error))?;
         builder.tls_backend_preconfigured(tls).build().map_err(|error| invalid(error.into()))
     }
 

@@ -206,6 +206,20 @@ async fn both_roots_are_trusted_during_a_rotation() {
     assert!(matches!(rig.reload().await, Reload::Unchanged));
 }
 
+#[tokio::test]
+async fn client_certificate_is_renewed_behind_a_proxy_that_hides_sys_health() {
+    let ca = mk_ca();
+    let proxy = FakeVault::serve(Some(served_by(&ca, None)), |_| Reply::new(404, "no route")).await;
+
+    let ca_file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&ca_file, ca.pem()).unwrap();
+    let rig = Rig::new(&proxy.url, super::Ca::File(ca_file.path().to_owned())).showing(&ca);
+    rig.connect().await;
+
+    rig.renew(&ca);
+    assert!(matches!(rig.reload_own_certificate().await, Reload::Replaced));
+}
+
 // A temporary man in the middle with its own CA must not become trusted.
 #[tokio::test]
 async fn unverified_cas_are_trusted_only_at_startup() {

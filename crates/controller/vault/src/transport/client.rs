@@ -130,10 +130,6 @@ impl Client {
             return Err(VaultError::Unreachable(expects_tls(&self.address)));
         }
 
-        if self.base.scheme() == "https" && crypto::is_misrouted(response.status, &response.body) {
-            return Err(VaultError::Unreachable(classify(&response).problem().followed_by(self.handshake_hint)));
-        }
-
         Ok(response)
     }
 
@@ -230,7 +226,8 @@ impl Client {
         let retry_after = retry_after(response.headers());
         let body = self.read(response).await?;
         let asked_with = request.token.clone().or_else(|| request.secret.clone());
-        Ok(ResponseOrRedirect::Response(Response { status, retry_after, body, asked_with, index, from_cache }))
+        let hint = if crypto::is_misrouted(status, &body) { self.handshake_hint } else { "" };
+        Ok(ResponseOrRedirect::Response(Response { status, retry_after, body, asked_with, index, from_cache, hint }))
     }
 
     async fn read(&self, mut response: reqwest::Response) -> Result<Zeroizing<Vec<u8>>, VaultError> {

@@ -7,7 +7,15 @@ use wire::proxies::Proxies;
 
 fn response(status: u16, body: &[u8]) -> Response {
     let asked_with = Token::parse("CANARY");
-    Response { status, retry_after: None, body: body.to_vec().into(), asked_with, index: None, from_cache: false }
+    Response {
+        status,
+        retry_after: None,
+        body: body.to_vec().into(),
+        asked_with,
+        index: None,
+        from_cache: false,
+        hint: "",
+    }
 }
 
 #[test]

@@ -26,6 +26,10 @@ pub(crate) fn classify(response: &Response) -> VaultError {
         // Without Vault's JSON these codes come from a proxy and say nothing about the role.
         (400 | 404 | 405 | 413 | 422, Some(message)) => VaultError::Rejected { status, cause: message.as_str().into() },
         (200..=299, _) => VaultError::WrongAnswer(format!("unexpected response status {status}").into()),
+        _ if !response.hint.is_empty() => {
+            let problem = VaultError::Unavailable { status, retry_after, words }.problem();
+            VaultError::Unreachable(problem.followed_by(response.hint))
+        }
         _ => VaultError::Unavailable { status, retry_after, words },
     }
 }

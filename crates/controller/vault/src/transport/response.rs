@@ -26,6 +26,8 @@ pub(crate) struct Response {
     pub(crate) index: Option<String>,
     /// The response came from the cache of Vault Agent or Vault Proxy, which may return the same one to other clients.
     pub(crate) from_cache: bool,
+    /// Names the setting for the key exchange, if a long TLS hello may have led to another server than Vault.
+    pub(crate) hint: &'static str,
 }
 
 #[derive(Deserialize)]
@@ -217,6 +219,7 @@ mod tests {
             asked_with: Token::parse("hvs.canary"),
             index: None,
             from_cache: false,
+            hint: "",
         }
     }
 
