@@ -63,7 +63,9 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
 async fn has_format(replicas: &Replicas, format: u8) -> Result<()> {
     replicas.has_format(format).await?;
 
-    let (setup, line) = (&replicas.setup, format!("\nkubernetesvault_ledger_format {format}\n"));
+    let setup = &replicas.setup;
+    let line = format!("\nkubernetesvault_ledger_format {format}\n");
+
     eventually("the format in the metric", LIMIT, || async {
         let metrics = setup.controller.metrics_of(&setup.cluster, &format!("{NAME}-0")).await?;
         Ok(metrics.contains(&line).then_some(()))
