@@ -110,8 +110,8 @@ injection:
     # and stays after `helm uninstall`. Not set: like injection.enabled.
     enabled:
   # If a labelled pod reads a vault: reference from a Secret or ConfigMap that it has not named in vault-resolve:
-  # `refuse` keeps the pod from starting, `warn` gives it an Event, and `ignore` does not look. docs/helm-charts.md
-  unresolvedReferences: warn
+  # `refuse` keeps the pod from starting, and `ignore` does not look. docs/references.md
+  unresolvedReferences: refuse
   # If an update removes the label from a workload that may still read references: `warn`, `refuse` or `ignore`.
   # `refuse` also stops a rollback to plain passwords, which looks the same. docs/helm-charts.md
   labelRemoval: warn

@@ -5,5 +5,3 @@ controller:
   enabled: false
 serviceAccountLogin:
   enabled: true
-injection:
-  unresolvedReferences: refuse

@@ -16,7 +16,6 @@ calls:
   enabled: true
 injection:
   enabled: true
-  unresolvedReferences: refuse
 
 vault:
   pkiMount: kubernetes-vault-pki

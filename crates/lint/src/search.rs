@@ -92,9 +92,9 @@ pub(crate) fn search(text: &str) -> Found {
     found
 }
 
-/// The policy defines each variable that a certificate can use.
+/// The policy defines each variable that a certificate can use. One manifest serves several stores, so `~` stays.
 pub(crate) fn pod_variable(name: &str) -> Option<String> {
-    Some(name.to_owned())
+    Some(if name == references::STORE_VARIABLE { "~" } else { name }.to_owned())
 }
 
 fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &str) -> Result<Reference, LineError> {

@@ -19,4 +19,4 @@ pub mod text;
 pub mod uses;
 pub mod variable;
 
-pub use self::reference::{Reference, ReferenceError, Source, Variables, encode, parse};
+pub use self::reference::{Reference, ReferenceError, STORE_VARIABLE, Source, Variables, encode, parse};

@@ -22,6 +22,12 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
 /// The environment variables that a parameter of `issue/ROLE` can use as `$(NAME)`.
 const POD_VARIABLES: [&str; 3] = ["POD_NAME", "POD_NAMESPACE", "POD_IP"];
 
+/// A path that starts with this is in the installation's own store.
+const IN_STORE: &str = "~/";
+
+/// The environment variable with the mount of that store.
+pub const STORE_VARIABLE: &str = "SECRET_STORE";
+
 /// Returns the value of an environment variable.
 pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -67,6 +73,11 @@ pub enum ReferenceError {
     UnknownVariable,
     #[error("this container lacks the variable {0}. Define it with a fieldRef")]
     MissingVariable(&'static str),
+    #[error(
+        "~ stands for the installation's store, and this pod has none. Set injection.store in the chart, or \
+         {STORE_VARIABLE} with manual injection"
+    )]
+    NoStore,
 }
 
 pub fn parse(text: &str) -> Result<Reference, ReferenceError> {
@@ -178,8 +189,28 @@ impl Source {
         percent_decode_str(&self.namespace).decode_utf8_lossy().into_owned()
     }
 
-    /// Puts the pod's name, namespace and address into the parameters of a certificate.
+    /// Whether the path starts with `~/`.
+    pub fn needs_store(&self) -> bool {
+        self.path.starts_with(IN_STORE)
+    }
+
+    /// Puts the mount of the installation's store in place of `~`.
+    pub fn expand_store(&mut self, store: Option<&str>) -> Result<(), ReferenceError> {
+        let Some(name) = self.path.strip_prefix(IN_STORE) else { return Ok(()) };
+
+        // Vault prints mounts with a trailing slash.
+        let store = store.ok_or(ReferenceError::NoStore)?.trim_end_matches('/');
+        check_path(store, "store")?;
+
+        self.path = format!("{store}/{name}");
+        Ok(())
+    }
+
+    /// Puts the store into the path, and the pod's name, namespace and address into the parameters of a certificate.
     pub(crate) fn expand_variables(&mut self, get: Variables<'_>) -> Result<(), ReferenceError> {
+        if self.needs_store() {
+            self.expand_store(get(STORE_VARIABLE).as_deref())?;
+        }
         if !self.looks_issued() {
             return Ok(());
         }
@@ -250,6 +281,20 @@ mod tests {
         assert_eq!(expanded("pki/issue/a?ip_sans=$(POD_IP)"), Err(ReferenceError::MissingVariable("POD_IP")));
         assert_eq!(expanded("pki/issue/a?common_name=$(VAULT_ROLE_ID)"), Err(ReferenceError::UnknownVariable));
         assert_eq!(expanded("other/a?b=$(POD_NAME)").unwrap(), "?b=%24%28POD_NAME%29");
+    }
+
+    #[test]
+    fn tilde_is_the_store_of_the_installation() {
+        let expanded = |text, store: Option<&str>| {
+            let mut source = parse(text).unwrap().source;
+            source.expand_variables(&|_| store.map(str::to_owned)).map(|()| source.to_string())
+        };
+
+        assert_eq!(expanded("~/shop/web?version=2", Some("teams/kv/")).unwrap(), "teams/kv/shop/web?version=2");
+        assert_eq!(expanded("secret/~/web", None).unwrap(), "secret/~/web");
+        assert_eq!(expanded("~/shop/web", None), Err(ReferenceError::NoStore));
+        assert_eq!(expanded("~/token/lookup-self", Some("auth")), Err(ReferenceError::NoEngine));
+        assert_eq!(expanded("~/seal", Some("kv/../sys")), Err(ReferenceError::Segment("store")));
     }
 
     #[test]

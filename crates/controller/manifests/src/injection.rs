@@ -27,7 +27,7 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("resources", RESOURCES.to_owned()),
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
         ("securityContext", "{}".to_owned()),
-        ("unresolvedReferences", double_quoted("warn")),
+        ("unresolvedReferences", double_quoted("refuse")),
         ("validation", "true".to_owned()),
         ("watched", watched(settings)),
     ];

@@ -130,7 +130,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "resources": {},
         "roleIdConfigMap": "kubernetes-vault-role-ids",
         "securityContext": {},
-        "unresolvedReferences": "warn",
+        "unresolvedReferences": "refuse",
         "validation": true,
         "vaultCaSources": [],
         "watched": true,
