@@ -9,7 +9,7 @@ use crate::exit::ExitError;
 use crate::files::ca_file::CaFile;
 use crate::files::directory::Directory;
 use crate::files::token_file;
-use crate::secrets::plan::{Plan, Usage, Wanted};
+use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::variables::{Command, invalid};
 use crate::vault::{LoginAnswer, VaultOptions};
@@ -18,8 +18,6 @@ pub(crate) struct Context {
     pub(crate) config: Config,
     /// `None` if the pod has no secrets.
     pub(crate) plan: Option<Arc<Plan>>,
-    /// Which references the pod reads as text.
-    pub(crate) unresolved: Option<String>,
     /// With it, only an authenticated controller may push.
     pub(crate) identity_volume: Option<IdentityVolume>,
     /// CREDENTIALS_PATH.
@@ -29,7 +27,7 @@ pub(crate) struct Context {
 
 impl Context {
     /// Fails if the variables do not fit the volumes or the plan.
-    pub(crate) fn open(config: Config, wanted: Wanted) -> Result<Self, ExitError> {
+    pub(crate) fn open(config: Config, plan: Option<Plan>) -> Result<Self, ExitError> {
         let ca_file = config.vault_cas.clone().map(|cas| match cas {
             VaultCas::File(path) => CaFile::open(path),
             VaultCas::Text(text) => CaFile::from_text(text),
@@ -46,18 +44,17 @@ impl Context {
             }
         }
 
-        if wanted.plan.is_some() && config.mode != Mode::Token {
+        if plan.is_some() && config.mode != Mode::Token {
             return Err(invalid("SECRET_FILES and SECRET_ENV need a token, so RETRIEVE_TOKEN cannot be false."));
         }
         if let Some(on_change) = &config.on_change {
-            check_on_change(on_change, wanted.plan.as_ref(), identity_volume.is_some())?;
+            check_on_change(on_change, plan.as_ref(), identity_volume.is_some())?;
         }
 
         Ok(Self {
             directory: Directory::open(&config.credentials_path)?,
             config,
-            plan: wanted.plan.map(Arc::new),
-            unresolved: wanted.unresolved,
+            plan: plan.map(Arc::new),
             identity_volume,
             ca_file,
         })

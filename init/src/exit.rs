@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 0 | done: the files are written (also: `version` and `--help`) |
 //! | 1 | an internal error |
-//! | 2 | an invalid environment variable, or a reference in a Secret or ConfigMap that cannot be resolved |
+//! | 2 | an invalid environment variable, or a reference that cannot be resolved |
 //! | 3 | TIMEOUT passed without a usable push |
 //! | 4 | a volume is missing, not writable or full |
 //! | 5 | cannot listen on port 50000 |
@@ -41,7 +41,7 @@ pub(crate) const STATEFUL_SET_ADVICE: &str = "After a change of a StatefulSet, a
 pub(crate) enum Cause {
     Internal,
     Configuration,
-    /// In a Secret or ConfigMap.
+    /// It would not reach the application as its value.
     Reference,
     Timeout,
     Directory,
@@ -104,7 +104,7 @@ impl Cause {
             Self::Internal => "The kubelet restarts this container.",
             Self::Configuration if variables::is_from_label() => "Correct the pod template.",
             Self::Configuration => "Correct the environment of this init container in the pod's spec.",
-            Self::Reference => "See docs/helm-charts.md.",
+            Self::Reference => "See docs/references.md.",
             Self::Timeout => {
                 "Look at the pod's Events (kubectl describe pod); likely causes: no kubernetes-vault controller is \
                  running or leading, its watchNamespace does not cover this namespace, the annotations \
@@ -150,13 +150,19 @@ pub(crate) struct ExitError {
     pub(crate) cause: Cause,
     /// Whole sentences, without secrets.
     pub(crate) what: String,
+    /// The value of this key of a secret cannot be written.
+    pub(crate) key: Option<String>,
     /// The push that was accepted before the failure.
     attempt: Option<String>,
 }
 
 impl ExitError {
     pub(crate) fn new(cause: Cause, what: impl Into<String>) -> Self {
-        Self { cause, what: what.into(), attempt: None }
+        Self { cause, what: what.into(), key: None, attempt: None }
+    }
+
+    pub(crate) fn about_key(self, key: Option<String>) -> Self {
+        Self { key, ..self }
     }
 
     pub(crate) fn panicked() -> Self {

@@ -40,7 +40,7 @@ use crate::files::token_file::Backup;
 use crate::login::Login;
 use crate::restart::Restart;
 use crate::secrets::deliver::Delivery;
-use crate::secrets::plan::{self, Wanted};
+use crate::secrets::plan::{self, Plan};
 use crate::secrets::write_files::Volumes;
 use crate::variables::Command;
 
@@ -115,18 +115,15 @@ fn start(command: Command) -> Result<(), ExitError> {
     if command == Command::Init
         && let Some(restart) = Restart::find(&config)
     {
-        return restart.run(config, &runtime()?, |config, wanted, backup| run(config, wanted, Some(backup), started));
+        return restart.run(config, &runtime()?, |config, plan, backup| run(config, plan, Some(backup), started));
     }
 
     run(config, plan::read(&variables::get, command)?, None, started)
 }
 
 /// With a `backup`, a failure leaves the files of the last run.
-fn run(config: Config, wanted: Wanted, backup: Option<Backup>, started: Instant) -> Result<(), ExitError> {
-    if let Some(warning) = &wanted.unresolved {
-        log::warning(warning);
-    }
-    let context = Arc::new(Context::open(config, wanted)?);
+fn run(config: Config, plan: Option<Plan>, backup: Option<Backup>, started: Instant) -> Result<(), ExitError> {
+    let context = Arc::new(Context::open(config, plan)?);
     let login = Login::new(Arc::clone(&context));
     runtime()?.block_on(async {
         let sigterm = signal(SignalKind::terminate())
@@ -182,7 +179,7 @@ async fn initialize(
     let volumes = context.plan.clone().map(|plan| Volumes::open(plan, &context.directory)).transpose()?;
     let (logged_in, session) = login.first(&mut sigterm, deadline).await;
     let (Some(volumes), Some(session)) = (volumes, session) else {
-        return logged_in.map(|()| Summary { has_unresolved: context.unresolved.is_some(), ..Summary::default() });
+        return logged_in.map(|()| Summary::default());
     };
 
     // The port is closed by now: the controller serves an init container again if it still listens after 30 s.

@@ -4,18 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use references::summary::Summary;
 use tokio::runtime::Runtime;
 use wire::warning::Warning;
 
 use crate::clock::{self, Clocks};
 use crate::config::Config;
-use crate::exit::{self, Cause, ExitError};
+use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::files::restart_mark::Mark;
 use crate::files::state_files::RESTART_MARK;
 use crate::files::token_file::{self, Backup};
-use crate::secrets::plan::{self, Wanted};
+use crate::secrets::plan::{self, Plan};
 use crate::secrets::write_files::Volumes;
 use crate::variables::{self, Command};
 use crate::{keep, log, warnings};
@@ -48,7 +47,7 @@ impl Restart {
         let credentials = Directory::open(&config.credentials_path).ok()?;
         let mark = Mark::read(&credentials)?;
         token_file::read(&config.credentials_path).ok()?;
-        let plan = plan::read(&variables::get, Command::Keep).ok()?.plan?;
+        let plan = plan::read(&variables::get, Command::Keep).ok()??;
         let volumes = Volumes::open(Arc::new(plan), &credentials).ok()?;
         Some(Self { credentials, volumes, mark })
     }
@@ -63,7 +62,7 @@ impl Restart {
         mut self,
         mut config: Config,
         runtime: &Runtime,
-        full_run: impl FnOnce(Config, Wanted, Backup) -> Result<(), ExitError>,
+        full_run: impl FnOnce(Config, Option<Plan>, Backup) -> Result<(), ExitError>,
     ) -> Result<(), ExitError> {
         let directory = config.credentials_path.clone();
         let needs_login = self.mark.needs_login;
@@ -71,11 +70,10 @@ impl Restart {
 
         let wanted = plan::read(&variables::get, Command::Init);
         let is_edited =
-            wanted.as_ref().map_or(true, |wanted| self.volumes.plan.needs_full_run(wanted, &variables::get));
+            wanted.as_ref().map_or(true, |wanted| self.volumes.plan.needs_full_run(wanted.as_ref(), &variables::get));
 
         // An application that sees the token may revoke it when it exits, as Spring Vault does.
         let is_revoked = || config.bare_token && runtime.block_on(keep::is_token_revoked(&config, TOKEN_CHECK_MAX));
-        let has_unresolved = wanted.as_ref().is_ok_and(|wanted| wanted.unresolved.is_some());
 
         if is_edited || needs_login || is_revoked() {
             config.timeout = config.timeout.min(LOGIN_MAX);
@@ -89,10 +87,9 @@ impl Restart {
         }
 
         if is_edited {
+            // `keep` has checked this before its exit, but the edit may be newer.
+            self.volumes.plan.check_restart(&variables::get)?;
             warnings::leave(Warning::EditNotApplied, "a Secret or ConfigMap");
-        }
-        if has_unresolved {
-            exit::append_to_message(&Summary { has_unresolved, ..Summary::default() }.line());
         }
 
         keep::log_versions(&directory);

@@ -15,17 +15,6 @@ pub(crate) fn leave_those_of_the_policy(get: Get<'_>) {
     if let Some(variable) = get("CIPHERTEXT_VARIABLE") {
         leave(Warning::Ciphertext, &format!("the variable {variable}"));
     }
-    if let Some(variable) = get("NO_BRACES_VARIABLE") {
-        leave(Warning::NoBraces, &format!("the variable {variable}"));
-    }
-
-    if let Some(variable) = get("JOINED_LINES_VARIABLE") {
-        leave(Warning::JoinedLines, &format!("the variable {variable}"));
-    }
-    if get("SECRET_IN_ARGO_TEMPLATE").is_some() {
-        leave(Warning::InArgoTemplate, "the variable ARGO_TEMPLATE");
-    }
-
     if let Some(container) = get("TOKEN_FILE_CONFLICT") {
         leave(Warning::NoTokenFile, &format!("the container {container}"));
     }

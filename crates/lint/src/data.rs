@@ -21,6 +21,8 @@ pub(crate) struct Data<'a> {
 
 pub(crate) struct Content<'a> {
     pub(crate) node: &'a Node,
+    pub(crate) field: &'static str,
+    is_base64: bool,
     pub(crate) bytes: Zeroizing<Vec<u8>>,
     /// It stands in a field for base64, but is not. `bytes` has it as written.
     pub(crate) lacks_base64: bool,
@@ -32,7 +34,7 @@ impl<'a> Data<'a> {
         let mut values = BTreeMap::new();
         for (field, is_base64) in fields(object)? {
             for (key, value) in object.node.at(&[field]).into_iter().flat_map(Node::entries) {
-                values.insert(key, Content::new(value, *is_base64));
+                values.insert(key, Content::new(value, field, *is_base64));
             }
         }
 
@@ -41,12 +43,19 @@ impl<'a> Data<'a> {
 }
 
 impl<'a> Content<'a> {
-    fn new(node: &'a Node, is_base64: bool) -> Self {
+    fn new(node: &'a Node, field: &'static str, is_base64: bool) -> Self {
         let text = node.text().unwrap_or_default();
         let decoded =
             is_base64.then(|| STANDARD.decode(Zeroizing::new(text.replace(['\r', '\n'], "")).as_bytes()).ok());
         let lacks_base64 = matches!(decoded, Some(None));
-        Self { node, bytes: decoded.flatten().unwrap_or_else(|| text.into()).into(), lacks_base64 }
+        Self { node, field, is_base64, bytes: decoded.flatten().unwrap_or_else(|| text.into()).into(), lacks_base64 }
+    }
+
+    /// Returns another text as this field has it.
+    pub(crate) fn written(&self, text: String) -> Zeroizing<String> {
+        let text = Zeroizing::new(text);
+
+        if self.is_base64 { STANDARD.encode(&text).into() } else { text }
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use references::line::REFERENCES_MAX;
+use references::place::Refusal;
 use serde::Serialize;
 
 use crate::error::{Failure, TEMPLATES_MAX, TIME_MAX};
@@ -41,7 +42,6 @@ pub(crate) struct Message {
 /// What a pod template needs for one reference in a Secret or ConfigMap.
 pub(crate) enum Need<'a> {
     Object(&'a str),
-    Line(String),
     Variable { container: &'a str, name: &'a str, object: &'a str },
 }
 
@@ -84,7 +84,7 @@ fn listed(names: &BTreeSet<String>) -> String {
 
 pub(crate) fn malformed(kind: Malformed) -> Message {
     match kind {
-        Malformed::NoKey => invalid("it has no key, and stays text", "Write ${vault:PATH#KEY}"),
+        Malformed::NoKey => invalid("it has no key", "Write ${vault:PATH#KEY}"),
         Malformed::NotBase64 => invalid("this field holds base64", "Encode the value, or move it to stringData"),
         Malformed::NotText => invalid("the value is not UTF-8 text", "Save it as UTF-8"),
         Malformed::Notation => invalid(
@@ -129,7 +129,11 @@ pub(crate) fn ciphertext() -> Message {
 
 pub(crate) fn joined_lines() -> Message {
     let cause = "The line seems to contain the next one, whose variable is then not set.";
-    advice("joined-lines", cause, "In YAML, start the annotation with | in place of >.")
+    error(
+        "joined-lines",
+        cause,
+        format!("In YAML, start the annotation with | in place of >. If the line is right, add {IGNORE}."),
+    )
 }
 
 fn invalid(cause: &str, remedy: &str) -> Message {
@@ -143,7 +147,7 @@ pub(crate) fn text_after_value(path: &str) -> Message {
 
 pub(crate) fn key_mismatch(difference: &str) -> Message {
     let cause = format!("The private key will not fit the certificate, because the references to {difference}.");
-    advice("key-mismatch", cause, "Make both the same, or use one line with format=tls.")
+    error("key-mismatch", cause, "Make both the same, or use one line with format=tls.")
 }
 
 // Pods that would get a reference as text.
@@ -163,10 +167,9 @@ impl Need<'_> {
         let resolve = |object| format!("add {object} to its annotation pod.boostport.com/vault-resolve");
         match self {
             Self::Object(object) => resolve(object),
-            Self::Line(line) => format!("add the line `{line}` to its annotation pod.boostport.com/vault-secret-env"),
             Self::Variable { container, name, object } => {
                 format!(
-                    "define {name} in the env of the container {container} with a valueFrom, and {}",
+                    "define {name} in the env of the container {container} with an optional valueFrom, and {}",
                     resolve(object)
                 )
             }
@@ -391,30 +394,53 @@ pub(crate) fn missing_value() -> Message {
     advice("missing-value", cause, remedy)
 }
 
-pub(crate) fn no_encoding() -> Message {
-    let cause = "The reference is inside a text and has no encode. The application may read only a part of a value \
-                 with #, $ or a space, and a quote in it can stop the pod.";
-    let remedy = "After the key, add encode=url, json (also for YAML), shell, mysql, xml, properties or none.";
-    advice("no-encoding", cause, remedy)
+/// `has_one`: the reference names an encoding, which does not fit its place.
+pub(crate) fn no_encoding(has_one: bool, risk: &Refusal, remedy: &str) -> Message {
+    let cause = match risk {
+        Refusal::UnknownFormat if has_one => "The encoding does not cover this place",
+        Refusal::UnknownFormat => "The format of this place is unknown",
+        Refusal::Url => "The kubelet puts a variable into this URL without an encoding",
+        _ => "The reference is a setting or in quotes inside a string",
+    };
+
+    let code = if has_one { "wrong-encoding" } else { "no-encoding" };
+    advice(code, format!("{cause}, so a value with a special character stops the pod."), format!("{remedy}."))
+}
+
+pub(crate) fn not_decoded() -> Message {
+    let cause = "This field is for binary data, and Vault holds that as base64. The application would get the base64.";
+    let remedy = "After the key, add decode=base64. lint --fix does that. If the value is text, add encode=none.";
+    error("not-decoded", cause, remedy)
+}
+
+pub(crate) fn hidden_reference(reader: &ObjectName, target: &str) -> Message {
+    let cause =
+        format!("The line {target} of vault-secret-env in {reader} hides this reference, and names another one.");
+    let remedy = "Delete the line, and run lint --fix again. If the line is meant, define the variable in the \
+                  container's env.";
+    error("env-from", cause, remedy)
 }
 
 /// For a variable, `line` has its workload, and the line of `vault-secret-env` that gives it the plain value.
 pub(crate) fn mixed_encoding(line: Option<(ObjectName, String)>) -> Message {
     let cause = "The same reference is inside a text and stands alone here, and no encoding fits both. Here the \
                  application gets the secret with its special characters escaped.";
-    let plain = "a secret of only letters and digits, with encode=none";
+    let plain = "remove encode, so that each place decides";
     let remedy = match line {
         Some((reader, line)) => {
-            format!("In the pod template of {reader}, {}. Or use {plain}.", Need::Line(line).step())
+            format!(
+                "In the pod template of {reader}, add the line `{line}` to its annotation \
+                 pod.boostport.com/vault-secret-env. Or {plain}."
+            )
         }
-        None => format!("Give this place a reference of its own, if the chart allows that. Or use {plain}."),
+        None => format!("Give this place a reference of its own, if the chart allows that. Or {plain}."),
     };
     advice("wrong-encoding", cause, remedy)
 }
 
 pub(crate) fn in_single_quotes() -> Message {
-    let cause = "The encoding escapes a quote with a backslash. In single quotes, YAML and some MySQL clients keep that \
-                 backslash.";
+    let cause =
+        "The encoding escapes a quote with a backslash. In single quotes, some MySQL clients keep that backslash.";
     let remedy = "Use double quotes, or none. If the chart sets them, use a secret without ', and write encode=none.";
     advice("wrong-encoding", cause, remedy)
 }

@@ -1,5 +1,7 @@
 //! The references in one value, by the rules of the init container.
 
+use std::borrow::Cow;
+
 use references::Source;
 use references::encoding::Encoding;
 use references::line::{Line, LineError, Target};
@@ -21,6 +23,9 @@ pub(crate) struct Reference {
     /// The reference and its options. The parser has accepted each word.
     pub(crate) words: String,
     pub(crate) position: Position,
+    pub(crate) quotes: Quotes,
+    /// The offset in the text after its last word. A URL-encoded reference has none.
+    pub(crate) end: Option<usize>,
     has_braces: bool,
     /// It is a whole string or setting inside a text, and so not a part of a URL.
     pub(crate) stands_alone: bool,
@@ -41,16 +46,13 @@ impl Found {
         let of_error = self.error.as_ref().map(|(line, _)| *line);
         self.references.first().map(|reference| reference.line).or(of_error).unwrap_or(1)
     }
-
-    /// The line of the first reference inside a text that has no `encode`.
-    pub(crate) fn line_without_encoding(&self) -> Option<usize> {
-        let lacks_one =
-            |reference: &&Reference| reference.position != Position::WholeValue && reference.encoding.is_none();
-        self.references.iter().find(lacks_one).map(|reference| reference.line)
-    }
 }
 
 impl Reference {
+    pub(crate) fn without_encoding(&self) -> String {
+        Vec::from_iter(self.words.split(' ').filter(|word| !word.starts_with("encode="))).join(" ")
+    }
+
     /// As a user gives it to a chart.
     pub(crate) fn written(&self) -> String {
         if self.has_braces { format!("${{vault:{}}}", self.words) } else { format!("vault:{}", self.words) }
@@ -75,12 +77,14 @@ pub(crate) fn search(text: &str) -> Found {
         match piece {
             Piece::Text(text) => before = text,
             Piece::Invalid { line, error } => errors.push((line, message::unparsable(&error))),
-            Piece::Reference { line, words, position, quotes } => match parse(line, &words, position, quotes, before) {
+            Piece::Reference { line, words, position, quotes } => match parse(line, &words, position, quotes) {
                 Ok(reference) => {
                     let has_braces = position != Position::WholeValue || text.starts_with("${");
                     let after = if let Some(Piece::Text(text)) = pieces.peek() { text } else { "" };
                     let stands_alone = stands_alone(before, position, after);
-                    found.references.push(Reference { has_braces, stands_alone, ..reference });
+                    let end = matches!(words, Cow::Borrowed(_))
+                        .then(|| words.as_ptr().addr() - text.as_ptr().addr() + words.trim_end().len());
+                    found.references.push(Reference { end, has_braces, stands_alone, ..reference });
                 }
                 Err(error) => errors.push((line, message::unparsable(&error))),
             },
@@ -97,16 +101,12 @@ pub(crate) fn pod_variable(name: &str) -> Option<String> {
     Some(if name == references::STORE_VARIABLE { "~" } else { name }.to_owned())
 }
 
-fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &str) -> Result<Reference, LineError> {
+fn parse(line: usize, words: &str, position: Position, quotes: Quotes) -> Result<Reference, LineError> {
     let target = Target::Part { number: 0, origin: String::new(), is_in_file: false };
     let Line { source, key, options, .. } = Line::new(target, words.split_whitespace(), &pod_variable)?;
     let misplaced = options.encoding.and_then(|encoding| encoding.missing_quotes(position, quotes).err());
 
-    let keeps_escapes = match options.encoding {
-        Some(Encoding::Json) => text::ends_in_single_quoted_yaml(before),
-        Some(Encoding::Mysql(_)) => quotes == Quotes::Single,
-        _ => false,
-    };
+    let keeps_escapes = matches!(options.encoding, Some(Encoding::Mysql(_))) && quotes == Quotes::Single;
 
     let key = key.unwrap_or_default();
     Ok(Reference {
@@ -114,6 +114,8 @@ fn parse(line: usize, words: &str, position: Position, quotes: Quotes, before: &
         id: format!("{source}#{}", references::encode(&key)),
         words: words.split_whitespace().collect::<Vec<_>>().join(" "),
         position,
+        quotes,
+        end: None,
         has_braces: false,
         stands_alone: false,
         source,

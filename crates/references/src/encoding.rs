@@ -1,4 +1,7 @@
-//! `encode=`: escapes a value, so that it stays one value in a URL or in the text of a file.
+//! `encode=`: escapes a value, so that it stays one value in a URL or in the text of a file. `place/` decides
+//! which escapes a place needs.
+
+use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,11 +13,45 @@ use crate::text::{Position, Quotes};
 /// Leaves only the characters that mean the same in each part of a URL.
 const URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
+/// What [`xml`] writes. `&` is last, so that its entity is read last.
+const ENTITIES: [(char, &str); 8] = [
+    ('<', "&lt;"),
+    ('>', "&gt;"),
+    ('"', "&quot;"),
+    ('\'', "&apos;"),
+    // In an attribute, a parser would replace these with spaces.
+    ('\t', "&#9;"),
+    ('\n', "&#10;"),
+    ('\r', "&#13;"),
+    ('&', "&amp;"),
+];
+
+const ALL: [Encoding; 13] = [
+    Encoding::Url,
+    Encoding::Json,
+    Encoding::Yaml,
+    Encoding::Toml,
+    Encoding::Xml,
+    Encoding::Properties,
+    Encoding::Ini,
+    Encoding::Dotenv,
+    Encoding::Shell,
+    Encoding::Mysql(Quotes::Unclear),
+    Encoding::Php,
+    Encoding::Base64,
+    Encoding::None,
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     Url,
     /// For a string in double quotes, in JSON or YAML.
     Json,
+    Yaml,
+    Toml,
+    Ini,
+    Dotenv,
+    Php,
     Xml,
     /// For Java's `Properties`.
     Properties,
@@ -28,11 +65,11 @@ pub enum Encoding {
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    #[error("the value is not UTF-8 text. Use encode=base64 or encode=url")]
+    #[error("the value is not UTF-8 text")]
     NotText,
-    #[error("the value has a control character, which XML cannot hold. Use encode=base64")]
+    #[error("the value is not text that XML can hold")]
     NotXml,
-    #[error("the value contains NUL, which this format cannot hold. Use encode=base64")]
+    #[error("the value is not text that this format can hold")]
     Nul,
 }
 
@@ -49,23 +86,37 @@ pub enum QuotesError {
 
 impl Encoding {
     pub fn parse(name: &str) -> Option<Self> {
-        Some(match name {
-            "url" => Self::Url,
-            "json" => Self::Json,
-            "xml" => Self::Xml,
-            "properties" => Self::Properties,
-            "shell" => Self::Shell,
-            "mysql" => Self::Mysql(Quotes::Unclear),
-            "base64" => Self::Base64,
-            "none" => Self::None,
-            _ => return None,
-        })
+        ALL.into_iter().find(|encoding| encoding.name() == name)
     }
 
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Url => "url",
+            Self::Json => "json",
+            Self::Yaml => "yaml",
+            Self::Toml => "toml",
+            Self::Xml => "xml",
+            Self::Properties => "properties",
+            Self::Ini => "ini",
+            Self::Dotenv => "dotenv",
+            Self::Shell => "shell",
+            Self::Mysql(_) => "mysql",
+            Self::Php => "php",
+            Self::Base64 => "base64",
+            Self::None => "none",
+        }
+    }
+
+    /// Whether it names the format of the text. The escapes of JSON also serve other formats.
+    pub(crate) fn is_format(self) -> bool {
+        !matches!(self, Self::Url | Self::Json | Self::Base64 | Self::None)
+    }
+
+    /// Gives what a whole value becomes. Where the escapes depend on the place, that is the value itself.
     pub fn apply(self, value: &[u8]) -> Result<Zeroizing<Vec<u8>>, EncodingError> {
         let text = || str::from_utf8(value).map_err(|_| EncodingError::NotText);
         let encoded = match self {
-            Self::Url => percent_encode(value, URL).to_string(),
+            Self::Url => url(value),
             Self::Json => json(text()?),
             Self::Xml => xml(text()?)?,
             Self::Properties => properties(text()?),
@@ -73,9 +124,28 @@ impl Encoding {
             Self::Shell => shell(text()?),
             Self::Mysql(quotes) => mysql(text()?, quotes),
             Self::Base64 => STANDARD.encode(value),
-            Self::None => return Ok(value.to_vec().into()),
+            Self::Yaml | Self::Toml | Self::Ini | Self::Dotenv | Self::Php | Self::None => {
+                return Ok(value.to_vec().into());
+            }
         };
         Ok(encoded.into_bytes().into())
+    }
+
+    /// Removes the escapes of a format that [`Self::apply`] has added. The volumes store a value with them, and each of
+    /// its places may need others.
+    pub(crate) fn without_escapes(self, encoded: &[u8]) -> Cow<'_, [u8]> {
+        let text = || String::from_utf8_lossy(encoded);
+
+        match self {
+            Self::Json | Self::Properties | Self::Shell | Self::Mysql(_) if encoded.contains(&b'\\') => {
+                without_backslashes(&text()).into_bytes().into()
+            }
+            Self::Xml if encoded.contains(&b'&') => {
+                let replace = |text: String, (c, entity): &(char, &str)| text.replace(entity, &c.to_string());
+                ENTITIES.iter().fold(text().into_owned(), replace).into_bytes().into()
+            }
+            _ => encoded.into(),
+        }
     }
 
     /// Leaves out the escapes that these quotes of a file do not need. PyMySQL and mysqld_exporter read no escapes.
@@ -104,12 +174,33 @@ impl Encoding {
     }
 }
 
-/// Whether a common format would cut or change this value, if it stands there without quotes.
-pub fn is_fragile(value: &[u8]) -> bool {
-    value.iter().any(|byte| b" \t#$;&|<>()`*!{}[]".contains(byte))
+fn without_backslashes(text: &str) -> String {
+    // An escape may be one half of a character.
+    let mut units = Vec::new();
+    let mut rest = text.encode_utf16();
+
+    while let Some(unit) = rest.next() {
+        let escaped = if unit == u16::from(b'\\') { rest.next() } else { None };
+        units.push(match escaped.and_then(|next| u8::try_from(next).ok()) {
+            Some(b'n') => b'\n'.into(),
+            Some(b'r') => b'\r'.into(),
+            Some(b't') => b'\t'.into(),
+            Some(b'u') => {
+                let digits = String::from_utf16_lossy(&Vec::from_iter(rest.by_ref().take(4)));
+                u16::from_str_radix(&digits, 16).unwrap_or_default()
+            }
+            other => other.map_or(unit, u16::from),
+        });
+    }
+
+    String::from_utf16_lossy(&units)
 }
 
-fn shell(text: &str) -> String {
+pub(crate) fn url(value: &[u8]) -> String {
+    percent_encode(value, URL).to_string()
+}
+
+pub(crate) fn shell(text: &str) -> String {
     let mut encoded = String::new();
     for c in text.chars() {
         match c {
@@ -121,7 +212,7 @@ fn shell(text: &str) -> String {
     encoded
 }
 
-fn mysql(text: &str, quotes: Quotes) -> String {
+pub(crate) fn mysql(text: &str, quotes: Quotes) -> String {
     let mut encoded = String::new();
     for c in text.chars() {
         match c {
@@ -157,21 +248,13 @@ pub fn json(text: &str) -> String {
     encoded
 }
 
-fn xml(text: &str) -> Result<String, EncodingError> {
+pub(crate) fn xml(text: &str) -> Result<String, EncodingError> {
     let mut encoded = String::new();
     for c in text.chars() {
-        match c {
-            '&' => encoded.push_str("&amp;"),
-            '<' => encoded.push_str("&lt;"),
-            '>' => encoded.push_str("&gt;"),
-            '"' => encoded.push_str("&quot;"),
-            '\'' => encoded.push_str("&apos;"),
-            // In an attribute, a parser would replace these with spaces.
-            '\t' => encoded.push_str("&#9;"),
-            '\n' => encoded.push_str("&#10;"),
-            '\r' => encoded.push_str("&#13;"),
-            '\0'..' ' | '\u{fffe}' | '\u{ffff}' => return Err(EncodingError::NotXml),
-            _ => encoded.push(c),
+        match ENTITIES.iter().find(|(special, _)| *special == c) {
+            Some((_, entity)) => encoded.push_str(entity),
+            None if matches!(c, '\0'..' ' | '\u{fffe}' | '\u{ffff}') => return Err(EncodingError::NotXml),
+            None => encoded.push(c),
         }
     }
 
@@ -220,6 +303,16 @@ mod tests {
         ] {
             let encoded = Encoding::parse(name).unwrap().apply(value.as_bytes()).unwrap();
             assert_eq!(str::from_utf8(&encoded).unwrap(), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn escapes_can_be_removed() {
+        let value = " a\"'\\n\\u0041\n\r\t<&lt;&=é😀\u{2028}$`";
+
+        for encoding in ALL.into_iter().filter(|encoding| !matches!(encoding, Encoding::Url | Encoding::Base64)) {
+            let encoded = encoding.apply(value.as_bytes()).unwrap();
+            assert_eq!(encoding.without_escapes(&encoded), value.as_bytes(), "{encoding:?}");
         }
     }
 

@@ -5,11 +5,13 @@
 pub mod certificate;
 pub mod description;
 pub mod encoding;
+pub mod expansion;
 #[cfg(test)]
 mod fuzz;
 pub mod key;
 pub mod line;
 pub mod mount;
+pub mod place;
 pub mod pod;
 mod reference;
 pub mod summary;

@@ -10,6 +10,9 @@ use crate::variable::is_valid_name;
 /// Each reference may cost a request, and `keep` has a schedule for each.
 pub const REFERENCES_MAX: usize = 256;
 
+/// In a memory volume each file takes at least one page, so this many take 4 MiB.
+pub const FILES_MAX: usize = 1024;
+
 /// The longest file name in Linux. It also applies to a whole path, and so limits the depth.
 pub const NAME_BYTES_MAX: usize = 255;
 
@@ -73,7 +76,7 @@ pub enum Target {
         number: usize,
         /// The object, key and line of its first use.
         origin: String,
-        /// It is inside the text of a file, where a quote or a line break could change what the file means.
+        /// It is inside the text of a file, and not a whole value.
         is_in_file: bool,
     },
 }
@@ -89,6 +92,8 @@ pub enum LineError {
          `.`, or starts with `..`"
     )]
     FileName,
+    #[error("the name has a quote, which would be a part of the file's name. Remove it")]
+    QuotedName,
     #[error(
         "the name is not CONTAINER/VARIABLE. A variable starts with a letter or _, and continues with letters, digits, \
          _, . or -"
@@ -100,7 +105,10 @@ pub enum LineError {
          text do"
     )]
     Option,
-    #[error("the encoding is unknown. Write encode=url, json, xml, properties, shell, mysql, base64, pkcs12 or none")]
+    #[error(
+        "the encoding is unknown. Write encode=url, json, yaml, toml, xml, properties, ini, dotenv, shell, mysql, php, \
+         base64, pkcs12 or none"
+    )]
     Encoding,
     #[error("encode=pkcs12 gives a whole binary file. Use it in vault-secret-files, or as a whole mounted value")]
     TruststoreAsText,
@@ -120,8 +128,10 @@ pub enum LineError {
     TlsDirectory,
     #[error("an earlier line has {0}. Use another name")]
     Conflict(String),
-    #[error("there are more than {REFERENCES_MAX} references. Use NAME/= or format=json for whole secrets")]
+    #[error("there are more than {REFERENCES_MAX} distinct references. Use NAME/= or format=json for whole secrets")]
     TooMany,
+    #[error("there are more than {FILES_MAX} files. Use format=json for whole secrets")]
+    TooManyFiles,
 }
 
 /// Splits SECRET_FILES or SECRET_ENV into lines. A file from a Windows editor may start with a byte order mark.
@@ -246,6 +256,10 @@ fn without_quotes(line: &str) -> String {
 }
 
 pub fn file(name: &str) -> Result<Target, LineError> {
+    if name.contains(['"', '\'']) {
+        return Err(LineError::QuotedName);
+    }
+
     let directory = name.strip_suffix('/');
     if name.len() > NAME_BYTES_MAX || !directory.unwrap_or(name).split('/').all(is_file_name) {
         return Err(LineError::FileName);

@@ -2,13 +2,13 @@
 //!
 //! No search passes the start of the next reference, so the time is linear in the text.
 
-mod quotes;
+pub(crate) mod quotes;
 mod url_encoded;
 
 use std::borrow::Cow;
 
 pub use self::quotes::Quotes;
-use crate::reference::{self, Reference};
+use crate::reference::{self, Reference, Source};
 
 const PREFIX: &str = "vault:";
 const OPENING: &str = "${vault:";
@@ -69,6 +69,15 @@ pub enum TextError {
     Ciphertext,
 }
 
+/// How a reference is written that nothing resolves.
+#[derive(Clone)]
+pub enum Unresolved {
+    WholeValue(Source, String),
+    InText,
+    WithoutBraces,
+    WithoutKey,
+}
+
 pub fn scan(text: &str) -> Vec<Piece<'_>> {
     whole_value(text).unwrap_or_else(|| {
         let invalid = line_without_braces(text).map(|line| Piece::Invalid { line, error: TextError::WithoutBraces });
@@ -85,13 +94,31 @@ pub fn first_line(text: &str) -> Option<usize> {
     })
 }
 
-/// The line of the first `${vault:PATH}`, which lacks `#KEY` and stays text. Other programs write `${vault:path:key}`.
+/// Returns the line and the form of the first reference in a text that reaches the application as it is.
+pub fn first_unresolved(text: &str) -> Option<(usize, Unresolved)> {
+    let of_piece = |piece| match piece {
+        Piece::Reference { line, words, position, .. } => {
+            let Reference { source, key } = reference::parse(words.split_whitespace().next()?).ok()?;
+            Some(match key {
+                Some(key) if position == Position::WholeValue => (line, Unresolved::WholeValue(source, key)),
+                Some(_) => (line, Unresolved::InText),
+                None => (line, Unresolved::WithoutKey),
+            })
+        }
+        Piece::Invalid { line, error: TextError::WithoutBraces } => Some((line, Unresolved::WithoutBraces)),
+        Piece::Invalid { .. } | Piece::Text(_) => None,
+    };
+
+    scan(text).into_iter().find_map(of_piece).or_else(|| Some((line_without_key(text)?, Unresolved::WithoutKey)))
+}
+
+/// The line of the first `${vault:PATH}`, which lacks `#KEY`. Other programs write `${vault:path:key}`.
 pub fn line_without_key(text: &str) -> Option<usize> {
     let starts = text.match_indices(OPENING).map(|(start, _)| start);
     let (start, _) = starts.zip(text.split(OPENING).skip(1)).find(|(start, rest)| {
         let path = rest.split_once('}').and_then(|(words, _)| words.split(' ').next()).unwrap_or_default();
         let is_escaped = text[..*start].ends_with('$');
-        let is_path = path.starts_with(char::is_alphanumeric) && path.contains('/');
+        let is_path = (path.starts_with(char::is_alphanumeric) || path.starts_with("~/")) && path.contains('/');
         !is_escaped && is_path && !path.contains(['#', ':', '$', '\n'])
     })?;
     Some(text[..start].matches('\n').count() + 1)
@@ -113,12 +140,6 @@ pub fn well_formed(words: &str) -> Option<Reference> {
 /// Whether the value is a ciphertext of the transit engine that reaches the application as text.
 pub fn is_kept_ciphertext(text: &str) -> bool {
     unwrapped(text).strip_prefix(PREFIX).is_some_and(|words| is_ciphertext(words) && !words.contains('/'))
-}
-
-/// With a double quote after the single one, the string holds JSON, whose parser reads the escapes.
-pub fn ends_in_single_quoted_yaml(text: &str) -> bool {
-    let Some((outside, inside)) = text.rsplit_once('\'') else { return false };
-    !inside.contains(['"', '\n']) && outside.trim_end_matches(' ').ends_with([':', '-', '['])
 }
 
 /// Removes what an editor, `echo` or an env file puts around a value.
@@ -194,7 +215,7 @@ fn line_without_braces(text: &str) -> Option<usize> {
 
     let has_reference = |line: &str| {
         line.match_indices(PREFIX).zip(line.split(PREFIX).skip(1)).any(|((start, _), rest)| {
-            let is_path = rest.starts_with(|c: char| c.is_alphanumeric() || c == '_') && !is_address(rest);
+            let is_path = rest.starts_with(|c: char| c.is_alphanumeric() || "_~".contains(c)) && !is_address(rest);
             starts_value(&line[..start]) && is_path && well_formed(rest).is_some()
         })
     };

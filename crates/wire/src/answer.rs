@@ -35,12 +35,6 @@ pub const NOT_A_PUSH_TEXT: &str = "Could not decode wrapped secret.";
 /// Body of [`METHOD_NOT_ALLOWED`], the same as in the Go version.
 pub const METHOD_TEXT: &str = "The / endpoint only support POSTs";
 
-/// A header of [`DONE`]: the pod reads a reference from a Secret or ConfigMap as text. The controller makes an Event of
-/// it.
-pub const UNRESOLVED_HEADER: &str = "unresolved-reference";
-/// The longest value of [`UNRESOLVED_HEADER`]. The note of an Event holds 1,024 bytes.
-pub const UNRESOLVED_CHARS_MAX: usize = 960;
-
 const ATTEMPT_KEY: &str = "attempt=";
 
 /// Why a wrapping token was refused: the first word of a [`TOKEN_REFUSED`] body.

@@ -117,7 +117,7 @@ pub struct Report {
     pub kept_escape: bool,
     /// A new value has [`Warning::CertificateExpired`].
     pub certificate_expired: bool,
-    /// The cause of [`Failure::NotWritten`], if it is a value that no variable can hold.
+    /// The cause of [`Failure::NotWritten`], if it is the value of one key.
     pub refused_value: Option<RefusedValue>,
 }
 

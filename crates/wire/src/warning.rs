@@ -1,4 +1,6 @@
 //! The warnings in the termination message of an init container that has succeeded. The controller makes Events of them.
+//!
+//! The init container refuses what means a wrong value or a leak. A pod lives for months, so its message may have any.
 
 /// What is wrong at a place in a pod, a Secret or a ConfigMap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -97,8 +99,8 @@ impl Warning {
                  each file of the volume vault-secrets with subPath."
             ),
             Self::EditNotApplied => format!(
-                "The containers have restarted, but an edit of {place} could not be resolved. A variable that had no \
-                 reference before gets a new one as text. Fix the cause in the init container's log, and delete the pod."
+                "The containers have restarted, but an edit of {place} could not be resolved, so they do not have its \
+                 values. Fix the cause in the init container's log, and delete the pod."
             ),
             Self::NoTokenFile => format!(
                 "The pod does not get the file `token`, because {place} mounts vault-credentials without readOnly, and \

@@ -107,7 +107,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
     let mut driver = Driver {
         changes: ChangeDriver::open(Arc::clone(&context), volumes, seed)?,
         reports: ReportSender::new(Arc::clone(&context), seed),
-        warnings: ValueWarnings::new(volumes),
+        warnings: ValueWarnings::default(),
         summary_log: SummaryLog::default(),
         refresh: Refresh::new(&context, seed),
         container_starts: ContainerStarts::default(),
@@ -211,9 +211,6 @@ impl Driver {
             }
 
             self.on_read(finished.observation);
-            if !finished.is_unchanged && !matches!(outcome, Outcome::Failed(_)) {
-                self.check_encodings();
-            }
         }
 
         Event::Secret(finished.event)
@@ -236,7 +233,6 @@ impl Driver {
             && self.edits.step(volumes, now.boot)
         {
             self.on_read(None);
-            self.check_encodings();
         }
 
         // The reads above have started with the hold. A later time keeps them from counting for a restart.
@@ -253,7 +249,7 @@ impl Driver {
         }
 
         let health = self.changes.health(&self.machine, now.boot);
-        let warnings = self.warnings.current(self.edits.has_refused_one(), now.boot);
+        let warnings = self.warnings.current(self.edits.has_refused_one() || self.changes.has_refused_edit(), now.boot);
         self.reports.step(health, warnings, self.changes.needs_rollout(), now.boot);
         self.check_certificates(now.boot);
         self.log_summary(now);
@@ -304,12 +300,6 @@ impl Driver {
     fn on_read(&mut self, observation: Option<Observation>) {
         let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
         self.changes.application.on_read(observation, Some(volumes));
-    }
-
-    /// This reads all volumes.
-    fn check_encodings(&mut self) {
-        let Some(volumes) = self.secrets.as_ref().map(SecretDriver::volumes) else { return };
-        self.warnings.check_encodings(volumes, self.last_step);
     }
 
     fn step_machine(&mut self, event: Event, now: Clocks) -> End {

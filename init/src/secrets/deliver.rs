@@ -20,7 +20,7 @@ use super::read_vault::reader::{Fetched, Reader};
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
-use super::wrong_values::{expired_certificates, key_mismatch, null_references};
+use super::wrong_values::{expired_certificates, null_references};
 use crate::clock::{Clocks, FOREVER};
 use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
@@ -119,7 +119,7 @@ impl<'a> Delivery<'a> {
         let (answers, mut vault) = self.reader.finish().await;
         let mut summary = Summary::default();
         if result.is_ok() {
-            summary = summarize(self.context, plan, &answers, &self.login);
+            summary = summarize(plan, &answers, &self.login);
 
             // The controller makes Events of these lines.
             let expiry = summary.sources.iter().filter_map(|secret| secret.expires_seconds).min();
@@ -219,15 +219,13 @@ fn remove_token_files(context: &Context) {
     }
 }
 
-fn summarize(context: &Context, plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Summary {
+fn summarize(plan: &Plan, answers: &[Fetched], login: &LoginAnswer) -> Summary {
     let secret = |answer: &Fetched| Secret {
         expires_seconds: log_expiry(plan, answer, login).map(Timestamp::as_second),
         ..history::describe(plan, answer.source, history::origin(plan, answer.source, &answer.values, &answer.lifetime))
     };
-    let start_files = plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref());
-    let has_unresolved = context.unresolved.is_some() || start_files.is_some_and(|files| files.without_key.is_some());
 
-    let mut summary = Summary { sources: answers.iter().map(secret).collect(), has_unresolved, ..Summary::default() };
+    let mut summary = Summary { sources: answers.iter().map(secret).collect(), ..Summary::default() };
     summary.merge_read_times();
     summary.sources.iter().for_each(log_certificate_expiry);
     summary
@@ -270,14 +268,12 @@ fn log_expiry(plan: &Plan, answer: &Fetched, login: &LoginAnswer) -> Option<Time
 
 /// Returns the first warning of each kind, as a line for the termination message.
 fn log_warnings(volumes: &Volumes, answers: &[Fetched]) -> Vec<String> {
-    let mut all = volumes.text_warnings();
+    let mut all = Vec::new();
     if let Some(files) = volumes.plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref()) {
-        all.extend(files.without_key.clone().map(|place| (Warning::NoKey, place)));
         all.extend(files.ciphertext.clone().map(|place| (Warning::Ciphertext, place)));
     }
     let nulls = answers.iter().flat_map(|answer| null_references(&volumes.plan, answer.source, &answer.values));
     all.extend(nulls.map(|reference| (Warning::NullValue, reference)));
-    all.extend(key_mismatch(&volumes.plan).map(|difference| (Warning::KeyMismatch, difference)));
 
     for answer in answers {
         let expired = expired_certificates(&volumes.plan, answer.source, &answer.values, clock::now());

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use references::line::FILES_MAX;
 use zeroize::Zeroizing;
 
 /// For all answers together, and for all files together. Both count against the container's memory limit.
 pub(crate) const TOTAL_BYTES_MAX: usize = 8 << 20;
-
-/// In a memory volume each file takes at least one page, so this many take 4 MiB.
-pub(crate) const FILES_MAX: usize = 1024;
 
 #[derive(Clone)]
 pub(crate) struct File {

@@ -3,14 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use references::certificate::{CERTIFICATE, Issued};
+use references::certificate::CERTIFICATE;
 use references::encode;
-use references::encoding::{Encoding, is_fragile};
-use references::line::{Format, Target};
-use wire::warning::Warning;
+use references::line::Format;
 
 use super::certificates::expiry_seconds;
-use super::plan::template::Template;
 use super::plan::{Entry, Plan};
 use super::read_vault::values::Values;
 use super::write_files::decode;
@@ -69,40 +66,4 @@ fn certificate_expiry(entry: &Entry, key: &str, values: &Values) -> Option<i64> 
 
     let decoded = decode(key, value.as_bytes()).ok()?;
     expiry_seconds(str::from_utf8(&decoded).ok()?)
-}
-
-/// Says how the references differ, if the pod gets a private key that does not fit its certificate.
-pub(super) fn key_mismatch(plan: &Plan) -> Option<String> {
-    let mut issued = Issued::default();
-    for entry in &plan.entries {
-        issued.add(&plan.sources[entry.source], entry.key.as_deref());
-    }
-    issued.mismatch()
-}
-
-/// Returns the places in texts at which a format changes a value. `value_of` returns an entry's value as it is written.
-pub(super) fn in_texts<'a>(
-    plan: &Plan,
-    templates: &[&Template],
-    value_of: impl Fn(&Entry) -> Option<&'a [u8]>,
-) -> Vec<(Warning, String)> {
-    let mut found = Vec::new();
-    for entry in plan.entries.iter().filter(|entry| entry.options.encoding.is_none()) {
-        if let Target::Part { origin, is_in_file: true, .. } = &entry.target
-            && value_of(entry).is_some_and(is_fragile)
-        {
-            found.push((Warning::NotEncoded, origin.clone()));
-        }
-    }
-
-    let is_escaped = |entry: &Entry| {
-        entry.options.encoding == Some(Encoding::Json) && value_of(entry).is_some_and(|value| value.contains(&b'\\'))
-    };
-    for template in templates {
-        let mut parts = template.parts_in_single_quotes().into_iter();
-        let first = parts.find(|(part, _)| plan.entries.get(*part).is_some_and(is_escaped));
-        found.extend(first.map(|(_, line)| (Warning::KeptEscape, format!("{}, line {line}", template.origin))));
-    }
-
-    found
 }

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tempfile::TempDir;
-use wire::answer::UNRESOLVED_HEADER;
 
 use crate::support::fake_controller::FakeController;
 use crate::support::fake_vault::{FakeVault, RENEW, denied, lease};
-use crate::support::harness::{Init, make_first_renewal_due, names, post, push_body, sandboxed_test};
+use crate::support::harness::{Init, make_first_renewal_due, names, sandboxed_test};
 use crate::support::identity::variable;
 use crate::support::secrets::{SecretVolumes, engines, kv};
 
@@ -196,23 +195,11 @@ sandboxed_test!(failed_read_leaves_no_copy, async {
 
 sandboxed_test!(unnamed_reference_ends_the_start, async {
     let objects = Objects::new("CANARY ${vault:kv/a#k}");
-    let end = Init::start(&objects.variables(&[("UNRESOLVED_REFERENCES", "refuse")])).end().await;
+    let end = Init::start(&objects.variables(&[])).end().await;
     assert_eq!(end.code, Some(2), "{}", end.log);
     assert!(end.message.contains("`pod.boostport.com/vault-resolve: secret/a`"), "{}", end.message);
     assert!(end.message.contains("StatefulSet, also delete this pod"), "{}", end.message);
     assert!(!end.log.contains("Listening"), "it must cost no secret_id: {}", end.log);
-});
-
-sandboxed_test!(warning_goes_to_the_controller, async {
-    let vault = FakeVault::start(|path, _| engines(path)).await;
-    let objects = Objects::new("CANARY ${vault:kv/a#k}");
-    let init = Init::listening(&objects.variables(&[("UNRESOLVED_REFERENCES", "warn")])).await;
-    let reply = post(push_body(&vault.address(), r#","attempt":"a1""#)).await;
-    assert_eq!((reply.status, reply.body.as_str()), (200, "attempt=a1"));
-    let warning = reply.headers[UNRESOLVED_HEADER].to_str().unwrap();
-    assert!(warning.contains("secret/a, key config, line 1") && !warning.contains("CANARY"), "{warning}");
-    let end = init.end().await;
-    assert!(end.code == Some(0) && end.log.contains(&format!("level=warning msg=\"{warning}")), "{}", end.log);
 });
 
 sandboxed_test!(ciphertext_and_the_policys_findings_are_warnings, async {

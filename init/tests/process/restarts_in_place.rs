@@ -219,3 +219,34 @@ sandboxed_test!(backup_does_not_publish_the_target_of_a_link, async {
     let end = restart(&rig, files, ENV).await;
     assert!(end.log.contains("Cannot read kv/a") && !end.files().contains(&"ca.crt".to_owned()), "{}", end.log);
 });
+
+sandboxed_test!(plain_value_stays_if_it_becomes_a_reference, async {
+    let objects = Objects::new("plain");
+    let env = objects.variables(&[USER, RESTART_CONTAINERS, ("SECRET_RESOLVE", "secret/a")]);
+    let (rig, files) = exited(&env, 1).await;
+
+    objects.edit("a", &[("config", "vault:kv/a#k")]);
+    rig.set(SEALED);
+    restart(&rig, files, &env).await;
+    assert_eq!(rig.variables(), "USER='CANARY-1'\nVAULT_KEY_0='plain'\n");
+});
+
+sandboxed_test!(no_restart_gives_a_reference_as_text, async {
+    // The file of variables cannot hold this value, so the kubelet takes it from the Secret.
+    let objects = Objects::new("it's");
+    let env = objects.variables(&[USER, RESTART_CONTAINERS, ("SECRET_RESOLVE", "secret/a")]);
+    let (rig, files) = exited(&env, 1).await;
+
+    objects.edit("a", &[("config", "vault:kv/missing#k")]);
+    let end = rig.pod.run(files, &rig.volumes.variables(&env), &[]).end().await;
+    assert!(end.code == Some(2) && end.message.contains("put a reference into secret/a, key config"), "{}", end.log);
+
+    objects.edit("a", &[("config", "it's")]);
+    let rig = Rig::with(with_one_short_lease).await;
+    let files = rig.init(tempfile::tempdir().unwrap(), &env).await;
+    objects.edit("a", &[("config", "vault:kv/a#k")]);
+
+    let mut keep = rig.keep(files, &env);
+    keep.wait_for_log("the containers do not restart").await;
+    assert_eq!(keep.stop().await.code, Some(0));
+});

@@ -1,4 +1,4 @@
-//! A value that may be wrong reaches the application as it is, with a warning.
+//! A value that would not reach the application as it is stops the pod, or stays out of its files.
 
 use crate::objects::Objects;
 use crate::support::fake_vault::{Answer, FakeVault, denied};
@@ -37,22 +37,19 @@ sandboxed_test!(keep_warns_once_of_a_new_null, async {
     assert_eq!(rig.volumes.file("a"), "null");
 });
 
-sandboxed_test!(escape_in_single_quotes_gets_a_warning, async {
-    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
-    for (second_line, is_warned) in [
-        ("b: '${vault:kv/a#k encode=json}'", true),
-        ("b: '${vault:kv/b#k encode=json}:${vault:kv/a#k encode=json}'", true),
-        ("b: '${vault:kv/b#k encode=json}'", false),
-        ("b: '{\"c\": \"${vault:kv/a#k encode=json}\"}'", false),
-    ] {
-        let objects = Objects::new(&format!("a: \"${{vault:kv/a#k encode=json}}\"\n{second_line}"));
-        let only_a_file = ("POD_OBJECTS", "secret/a required volume v 256\ncontainer app\nmount v");
-        let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), only_a_file]);
-        let volumes = SecretVolumes::new();
-        let end = volumes.pushed(&vault, &env).await.end().await;
-        assert_eq!(end.code, Some(0), "{}", end.log);
-        assert_eq!(end.message.ends_with("\nkept-escape=secret/a, key config, line 2"), is_warned, "{second_line}");
-    }
+sandboxed_test!(keep_leaves_the_files_and_names_the_key, async {
+    let rig = Rig::with(
+        |path, n, value| if path == "kv/data/a" && value == 1 { kv("CANARY$X") } else { answer(path, n, value) },
+    )
+    .await;
+    let objects = Objects::new("PASSWORD=${vault:kv/a#k}\n");
+    let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), KV_FILE, ("ON_CHANGE", "restart"), OFTEN]);
+    let mut keep = rig.start(&env).await;
+
+    rig.set(1);
+    keep.wait_for_log("${vault:kv/a#k encode=shell}").await;
+    assert_eq!(rig.controller.report(ACCEPTED).await, "failure=not-written&refused-value=other:k");
+    assert_eq!([objects.copy("config"), rig.volumes.file("a")], ["PASSWORD=CANARY-0\n", "CANARY-0"]);
 });
 
 sandboxed_test!(missing_token_file_gets_a_warning, async {
@@ -86,8 +83,7 @@ sandboxed_test!(key_with_dots_follows_objects, async {
 
 sandboxed_test!(error_names_the_variable_around_a_reference, async {
     let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
-    let quote = "from kv/a#k: the value contains a single quote, which the kubelet cannot read. If it is a part of a \
-                 URL, add encode=url after the key.";
+    let quote = "from kv/a#k: the value has a character that the kubelet cannot put into a variable";
 
     for (reference, expected) in [
         ("kv/a#k # in URL", format!("Cannot write a part of the variable app/URL {quote}")),
@@ -113,7 +109,7 @@ sandboxed_test!(keep_reports_the_key_that_no_variable_can_hold, async {
     let _keep = rig.start(&[("SECRET_ENV", "app/A=kv/a#k"), OFTEN]).await;
 
     rig.set(1);
-    while rig.controller.report(ACCEPTED).await != "failure=not-written&refused-value=quote:k" {}
+    while rig.controller.report(ACCEPTED).await != "failure=not-written&refused-value=other:k" {}
 
     rig.set(2);
     while rig.controller.report(ACCEPTED).await != "recovered" {}
@@ -123,7 +119,7 @@ sandboxed_test!(quote_in_the_text_of_a_secret_does_not_blame_the_value, async {
     let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
 
     for (text, words) in [
-        ("password='${vault:kv/b#k encode=url}'", "the text around its references contains a single quote"),
+        ("password='${vault:kv/b#k encode=url}'", "the text around its references has a character"),
         ("password=${vault:kv/a#k}", "or use a file (vault-secret-files)"),
     ] {
         let objects = Objects::new(text);
@@ -134,13 +130,4 @@ sandboxed_test!(quote_in_the_text_of_a_secret_does_not_blame_the_value, async {
 
         assert!(end.code == Some(10) && end.message.contains(words), "{}", end.message);
     }
-});
-
-sandboxed_test!(doubtful_texts_of_the_policy_get_warnings, async {
-    let end = Rig::new().await.pod.init(&[("NO_BRACES_VARIABLE", "app/A"), ("JOINED_LINES_VARIABLE", "B")]).end().await;
-
-    assert_eq!(
-        (end.code, end.message.as_str()),
-        (Some(0), "no-braces=the variable app/A\njoined-lines=the variable B")
-    );
 });

@@ -5,14 +5,8 @@
     expression: variables.options.?resolve.orValue('').lowerAscii().findAll(r'[^\s,]+')
   - name: resolves
     expression: size(variables.resolved) > 0
-  - name: unresolved
-    expression: variables.options[?'unresolved-references'].orValue(variables.unresolvedReferences)
-  # The variables with a reference that a chart has passed through urlquery.
-  - name: encodedVariables
-    expression: |-
-      variables.unresolved == 'ignore' || variables.hasLiteralEnv ? '' : variables.containers.map(c, c.env.map(e,
-        has(e.value) && e.value.contains('vault%3A') && e.value.matches(r'vault%3A[A-Za-z_][\w.~%-]*%2F[\w.~%-]*%23\w'),
-        c.name + '/' + e.name).join(', ')).filter(names, names != '').join(', ')
+  - name: ignoresReferences
+    expression: variables.options[?'unresolved-references'].orValue(variables.unresolvedReferences) == 'ignore'
   # For each volume, its sources. `object` is empty for a token or the downward API. Unlike other lists, `sources` can
   # be null.
   - name: volumeSources
@@ -52,7 +46,7 @@
   # POD_OBJECTS, or empty if there is nothing to resolve or check. crates/references/src/description.rs has its format.
   - name: description
     expression: |-
-      variables.unresolved == 'ignore' && !variables.resolves || size(variables.objectVolumes) == 0 &&
+      variables.ignoresReferences && !variables.resolves || size(variables.objectVolumes) == 0 &&
           variables.keyRefs.all(refs, size(refs) == 0) && variables.containers.all(c, size(c.envFrom) == 0) ? '' : (
         (object.spec.?securityContext.?fsGroup.hasValue() ? ['fsGroup'] : []) +
         variables.ownVolumes.transformList(i, v, variables.volumeSources[i].exists(s, s.object != ''),
@@ -80,7 +74,7 @@
   - name: objects
     expression: |-
       variables.hasTooManyObjects ? [] : variables.mentionedObjects.transformList(i, name,
-        variables.mentionedObjects.indexOf(name) == i && (variables.unresolved != 'ignore' || name in variables.resolved),
+        variables.mentionedObjects.indexOf(name) == i && (!variables.ignoresReferences || name in variables.resolved),
         name)
   # Any user can read these. A missing object delays the pod only if it is to be resolved, and the pod needs it.
   - name: objectSources

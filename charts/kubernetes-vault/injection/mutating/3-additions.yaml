@@ -85,19 +85,36 @@
           c.?name.orValue(''))
   - name: hasBareToken
     expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
+  # The init container decides what these variables and arguments need: init/src/secrets/plan/pod_texts.rs. They may have a
+  # reference that stays text, or a URL with a variable in it. Argo's variable only repeats the step.
+  - name: textPattern
+    expression: |-
+      (variables.hasLiteralEnv ? [] :
+        (variables.ignoresReferences ? [] : [r'\$\{vault:|vault(:|%3A)[0-9]*[A-Za-z_~]\S*(/|%2F)']) +
+        (variables.hasSecrets ? [r'://\S*\$\('] : [])).join('|')
+  # No variable can have NUL, so it joins the texts of all containers to one list.
+  - name: podTexts
+    expression: |-
+      variables.containers.transformList(i, c, (
+        variables.texts[i].map(e, e.name != 'ARGO_TEMPLATE', c.name + ' variable ' + e.name + '\n' +
+          e.parts.map(part, part.text).join('').replace(':', '::', e.isEscaped ? 1 : 0)) +
+        (variables.textPattern == '' ? [] :
+          c.env.map(e, has(e.value) && (e.value.contains('vault') || e.value.contains('$(')) && e.name != 'ARGO_TEMPLATE' &&
+              !e.value.matches(r'^\s*vault:|\$\{vault:') && e.value.matches(variables.textPattern),
+            c.name + ' variable ' + e.name + '\n' + e.value) +
+          (variables.ownContainers[i].?command.orValue([]) + variables.ownContainers[i].?args.orValue([])).map(word,
+            (word.contains('vault') || word.contains('$(')) && word.matches(variables.textPattern),
+            c.name + ' argument\n' + word))
+      ).join('\x00')).join('\x00').split('\x00').filter(text, text != '')
+  # The lines of vault-secret-env that name their container, and may hide a variable of its envFrom.
+  - name: addedVariables
+    expression: |-
+      variables.containers.transformList(i, c, size(c.envFrom) > 0,
+        variables.addedEnv[i].map(line, line.container != '', string(line.target)).join('\n')).filter(lines, lines != '')
   # The init container warns of the first item of each of these lists.
-  - name: joinedLines
-    expression: |-
-      variables.unresolved == 'ignore' ? [] : variables.envLines.map(line, line.isValid && line.seemsJoined, string(line.target))
-  # Such as app:vault:PATH#KEY@db or $(vault:PATH#KEY), but not the address http://vault:8200/ui/#login.
-  - name: withoutBraces
-    expression: |-
-      variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.map(e,
-        e.kind == 'text' && e.value.matches(r'([^\w./@{-]|(^|[^$])\{)vault:[0-9]*[A-Za-z_][^\s#]*/[^\s#]*#\w'),
-        variables.containers[i].name + '/' + e.name)).map(names, size(names) > 0, names[0])
   - name: ciphertexts
     expression: |-
-      variables.unresolved == 'ignore' ? [] : variables.candidates.transformList(i, found, found.exists(e, e.kind == 'ciphertext'),
+      variables.ignoresReferences ? [] : variables.candidates.transformList(i, found, found.exists(e, e.kind == 'ciphertext'),
         variables.containers[i].name + '/' + found.filter(e, e.kind == 'ciphertext')[0].name)
   # In nearly all images, /var/run is a link to /run. A runtime cannot create a mount point in a read-only mount.
   - name: pathConflicts
@@ -123,14 +140,11 @@
         ['SECRET_ENV', variables.secretEnv],
         ['SECRET_RESOLVE', variables.resolved.join(',')],
         ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
-        ['ENCODED_VARIABLES', variables.encodedVariables.replace('$', '$$')],
         ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
-        ['NO_BRACES_VARIABLE', string(variables.withoutBraces[?0].orValue('')).replace('$', '$$')],
-        ['JOINED_LINES_VARIABLE', string(variables.joinedLines[?0].orValue(''))],
         ['SETTINGS_FROM_LABEL', variables.hasSecrets ? 'true' : ''],
-        ['SECRET_IN_ARGO_TEMPLATE', variables.innerReferences.exists(found, found.exists(e, e.variable == 'ARGO_TEMPLATE')) ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
-        ['UNRESOLVED_REFERENCES', size(variables.objects) > 0 || variables.encodedVariables != '' ? string(variables.unresolved) : ''],
+        ['UNRESOLVED_REFERENCES', variables.ignoresReferences && (variables.resolves || size(variables.podTexts) > 0) ? 'ignore' : ''],
+        ['ADDED_VARIABLES', variables.addedVariables.join('\n')],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? 'first' : ''],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? '$(DUPLICATE_VARIABLES),last' : ''],
         ['RETRIEVE_TOKEN', variables.logsIn ? '' : 'false'],
@@ -144,7 +158,8 @@
         ['INIT_CONTAINERS', string(variables.exitingContainers)],
         ['WRITING_INIT_CONTAINERS', string(variables.writingContainers)],
         ['POD_MOUNTS', variables.hasPartialMounts ? variables.fileMounts.join('\n').replace('$', '$$') : '']
-      ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])})
+      ].filter(pair, pair[1] != '').map(pair, {'name': dyn(pair[0]), 'value': dyn(pair[1])}) +
+      variables.podTexts.transformList(i, text, {'name': dyn('POD_TEXT_' + string(i)), 'value': dyn(text.replace('$', '$$'))})
   - name: podLevel
     expression: |-
       {
@@ -273,8 +288,8 @@
   # For each container, its patches in order, each as [op, path, value]. A variable stays in its place, because $(NAME)
   # only refers to earlier ones.
   #
-  # A key of a resolved object keeps its definition, and gets a second, optional one. The kubelet skips that if the value
-  # has no reference, so any such value arrives unchanged.
+  # A key of a resolved object keeps its definition, and gets a second, optional one. The kubelet skips that if our file
+  # cannot hold a plain value, so any such value arrives unchanged.
   - name: containerPatches
     expression: |-
       variables.containers.transformList(i, c,

@@ -9,7 +9,9 @@
           'number': dyn(string(i + 1)),
           'isValid': dyn(line.matches(r'^\s*([a-z0-9-]+/)?[A-Za-z_][\w.-]*=(\S+#|.*\$\{vault:[^}]*#)')),
           'seemsJoined': dyn(line.contains('${vault:') && line.matches(
-            r'#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w-]+/[^\s#]*#\w)|^[^=]*=(vault:)?[\w-]+/[^\s#]*#\S+\s+[\w./-]+=')),
+            r'#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w~-]+/[^\s#]*#\w)|^[^=]*=(vault:)?[\w~-]+/[^\s#]*#\S+\s+[\w./-]+=')),
+          'hasComment': dyn(line.contains('${vault:') && line.matches(r'\$\{vault:.*[ \t]#') &&
+            !line.matches(r'^[^=]*=\s*(".*"|\x27.*\x27)\s*$')),
           'target': dyn(line.find('^[^=]*').trim()),
           'container': dyn(line.find('^[^=/]*/').trim().replace('/', '')),
           'name': dyn(line.find('^[^=]*').find(r'[^\s/]*$')),
@@ -83,7 +85,7 @@
     expression: |-
       variables.candidates.map(candidates, candidates
         .filter(e, e.kind == 'escaped' || e.kind == 'text' && e.value.matches(r'\$\{(>>)?vault:'))
-        .map(e, {'index': e.index, 'name': e.name, 'parts': dyn(
+        .map(e, {'index': e.index, 'name': e.name, 'isEscaped': dyn(e.kind == 'escaped'), 'parts': dyn(
           (e.kind == 'escaped' ? e.value.replace('::', ':', 1) : string(e.value))
             .findAll(r'\$\$|\$\{(>>)?vault:(\$\{[^}]*\}|[^}])*\}?|[^$]+|\$')
             .transformList(k, part, !part.matches(r'(?s)^\$\{(>>|.*#|.*[^}]$)') ? {'text': part} :

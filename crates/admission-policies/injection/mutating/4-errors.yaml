@@ -20,10 +20,13 @@
           ? name + ' must be 8Mi or more, such as 64Mi'
         : name == 'resolve' && !variables.resolved.all(item, item.matches('^(secret|configmap)/[a-z0-9.-]+$'))
           ? name + ' must list objects as secret/NAME or configmap/NAME, such as "secret/db,configmap/web"'
+        // No reference may become a password, so `warn` refuses too.
         : name == 'unresolved-references' && !(value in ['refuse', 'warn', 'ignore'])
-          ? name + ' must be refuse, warn or ignore'
+          ? name + ' must be refuse or ignore'
         : name == 'secrets-path' && !(value.matches(r'^(/[^/:\pC]+)+/?$') && !value.matches(r'/\.\.?(/|$)'))
           ? name + ' must be an absolute path without "." or "..", such as /etc/secrets'
+        : name == 'secrets-path' && value.matches(r'["\x27]|\pZ(/|$)|/\pZ')
+          ? name + ' has a quote, or a space at the start or the end of a name: remove it'
         : name == 'secrets-path' && !variables.hasFiles
           ? name + ' has no effect without vault-secret-files: add that annotation, or remove this one'
         : name == 'on-change' && !value.matches(
@@ -63,6 +66,9 @@
               user <= 0 || user == object.spec.?securityContext.?runAsUser.orValue(65532)) ? '' :
           'Only its owner can read a file with such a mode, and the containers have different users: name the owner ' +
           'in vault-run-as-user, or its container in vault-containers',
+        variables.env.exists(e, e.name == 'SECRET_STORE') || !(variables.secretEnv + '\n' + variables.options[?'secret-files'].orValue(''))
+            .matches(r'(?m)^\s*[^\s#=]+=["\x27]?(vault:)?~/') ? '' :
+          'A reference starts with ~, but this installation has no store: set injection.store in the chart, or name the mount',
         variables.keep || !('refresh-interval' in variables.options) ? '' :
           'vault-refresh-interval has no effect without vault-keep: "true": add that annotation, or remove this one',
         !variables.onChange.startsWith('http') || !object.spec.?hostNetwork.orValue(false) ? '' :
@@ -104,11 +110,15 @@
             ? 'names no container of the pod: choose from ' + variables.containers.map(c, c.name).join(', ')
           : variables.envTargets[line.target] != i
             ? 'repeats the variable of an earlier line: keep one'
+          : line.hasComment && !variables.ignoresReferences
+            ? 'has a comment, which would become a part of the value: move it to a line of its own, or put the value in quotes'
+          : line.seemsJoined && !variables.ignoresReferences
+            ? 'seems to contain the next line: in YAML, start the annotation with | in place of >. If the line is right, ' +
+              'set vault-unresolved-references: ignore'
           : '')]).filter(pair, pair[1] != '').map(pair, 'Line ' + pair[0] + ' of vault-secret-env ' + pair[1])
-  # A check that only warns is left out for a pod that is too large for it.
   - name: objectErrors
     expression: |-
-      variables.hasTooManyObjects && (variables.resolves || variables.unresolved == 'refuse')
+      variables.hasTooManyObjects
         ? ['The pod has too many variables and volumes from Secrets and ConfigMaps: use vault-secret-env instead of ' +
             'vault-resolve, and set vault-unresolved-references: ignore']
         : variables.resolved.filter(name, !(name in variables.objects)).map(name,
@@ -125,11 +135,11 @@
     expression: |-
       variables.references.map(references, [references.map(e, e.name)].map(names,
         names.transformMapEntry(j, name, names.indexOf(name) == j, {string(name): true}))[0])
-  # The init container accepts 256 references. The limit also keeps the search for duplicates within CEL's budget.
+  # The limit keeps these searches within CEL's budget.
   - name: referenceErrors
     expression: |-
       variables.allReferences.map(references, size(references)).sum() > 256
-        ? ['The pod has more than 256 references: use vault-secret-files, with a directory for a whole secret']
+        ? ['The pod has more than 256 references in variables: use vault-secret-files, with a directory for a whole secret']
         : variables.containers.transformList(i, c, size(variables.allReferences[i]) > 0,
           [c.env.map(e, e.name in variables.referenceNames[i], e.name)].map(names, variables.allReferences[i].map(e, [
             dyn(e.?variable.orValue(e.name)), dyn(
@@ -158,8 +168,8 @@
                 r'^vault:[^\pZ\pC#?/]+/[^\pZ\pC#?]+(\?[^\pZ\pC#]+)?#[^\pZ\pC#]+([ \t]+(decode=base64|encode=\w+)){0,2}[ \t]*$')
               ? 'is not a valid reference: write vault:PATH#KEY, such as vault:secret/shop/db#password. For text ' +
                 'that starts with "vault:", write "vault::"'
-            : e.value.matches(r'\sencode=') && !e.value.matches(r'\sencode=(url|json|xml|properties|shell|mysql|base64|none)\b')
-              ? 'has an unknown encoding: write encode=url, json, xml, properties, shell, mysql, base64 or none'
+            : e.value.matches(r'\sencode=') && !e.value.matches(r'\sencode=(url|json|yaml|toml|xml|properties|ini|dotenv|shell|mysql|php|base64|none)\b')
+              ? 'has an unknown encoding: write encode=url, json, yaml, toml, xml, properties, ini, dotenv, shell, mysql, php, base64 or none'
             : e.value.matches(r'^vault:(sys|auth)/')
               ? 'names sys/ or auth/, which contain no secrets: use the path of a secrets engine'
             : e.value.matches(r'^vault:([^#?]*/)?\.{0,2}[/?#]')
@@ -169,11 +179,35 @@
             : '')]).filter(pair, pair[1] != '')
             .map(pair, 'The variable ' + pair[0] + ' of the container ' + c.name + ' ' + pair[1]).join('. '))[0]
         ).filter(error, error != '')
+  # Tekton, Argo Workflows and GitLab's runner put text from outside into variables, such as the title of a pull request.
+  - name: isPipeline
+    expression: |-
+      ['tekton.dev/taskRun', 'workflows.argoproj.io/workflow', 'job.runner.gitlab.com/pod'].exists(key, key in object.metadata.labels) ||
+        object.metadata.?annotations[?'job.runner.gitlab.com/id'].hasValue()
+  # A line of vault-secret-env is always the author's own text.
+  - name: leakErrors
+    expression: |-
+      variables.containers.transformList(i, c, size(variables.allReferences[i]) > 0,
+        [size(variables.selectedNames) == 0 || c.name in variables.selectedNames].map(isSelected,
+          [isSelected && !variables.isPipeline ? [] : variables.allReferences[i].map(e, string(e.?variable.orValue(e.name))).filter(name,
+            !(c.name + '/' + name in variables.envTargets) && !(isSelected && name in variables.envTargets))].map(names,
+          size(names) == 0 ? ''
+          : 'ARGO_TEMPLATE' in names
+            ? 'Argo Workflows would write a secret to disk, with the variable ARGO_TEMPLATE: set vault-literal-env: "true", ' +
+              'and name the secret in vault-secret-env'
+          : !isSelected
+            ? 'The variable ' + names[0] + ' of the container ' + c.name + ' has a reference, but vault-containers leaves ' +
+              'that container out: add it there, or give vault-secret-env the line ' + c.name + '/' + names[0] + '=PATH#KEY. ' +
+              'If the text is from outside, set vault-literal-env: "true"'
+          : !('literal-env' in variables.options)
+            ? 'The variable ' + names[0] + ' of the container ' + c.name + ' has a reference, and a pipeline may put text ' +
+              'from outside there: set vault-literal-env: "true" and use vault-secret-env, or "false" if all text is your own'
+          : '')[0])[0]).filter(error, error != '')
   # One line, and well below the 5 KiB that a validating policy can report.
   - name: error
     expression: |-
       [(variables.valueErrors + variables.optionErrors + variables.collisionErrors + variables.envLineErrors +
-        variables.objectErrors + variables.referenceErrors).join('. ')].map(text, (size(text) > 1000 ? text.substring(0, 1000) + '...' : text).replace('\n', ' '))[0]
+        variables.objectErrors + variables.referenceErrors + variables.leakErrors).join('. ')].map(text, (size(text) > 1000 ? text.substring(0, 1000) + '...' : text).replace('\n', ' '))[0]
   - name: annotations
     expression: |-
       variables.error != '' ? {'error': string(variables.error)} : {

@@ -59,8 +59,6 @@ pub enum Announcement {
     NotInjected,
     /// The same for the label `vault-role`.
     LoginNotInjected,
-    /// The pod reads a reference from a Secret or ConfigMap as text. With the init container's message.
-    ReferenceNotResolved(String),
     Oversight(Oversight),
     /// The text names the place, such as an object with a key and a line.
     FromPod(Warning, String),
@@ -127,7 +125,7 @@ impl Announcement {
             Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
-            Self::ReferenceNotResolved(_) | Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
+            Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
             Self::RolledBack => "SecretRolledBack",
             Self::RefreshFailed(_) | Self::ValueRefused(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
@@ -183,7 +181,6 @@ impl Announcement {
             Self::CaConfigMapNotWritten(cause) => format!("A pod that authenticates needs the controller's CA, but {} The controller tries again.", sentences(cause)),
             Self::NotInjected => not_injected(ROLE_LABEL, "injection.enabled"),
             Self::LoginNotInjected => not_injected(ACCOUNT_ROLE_LABEL, "serviceAccountLogin.enabled"),
-            Self::ReferenceNotResolved(warning) => format!("The init container warns: {warning}"),
             Self::Oversight(Oversight::NoLabel) => "This pod has annotations of kubernetes-vault, but not the label pod.boostport.com/vault-approle or vault-role. It gets no secrets, and each vault: reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password.".into(),
             Self::Oversight(Oversight::ReferenceWithoutLabel(container)) => format!("The container {container} has a vault: reference in a variable, but this pod lacks the label pod.boostport.com/vault-approle or vault-role. So the reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password. If another program resolves the reference, add the annotation pod.boostport.com/vault-unresolved-references: ignore."),
             Self::Oversight(Oversight::ReferenceInArguments(container)) => format!("The container {container} has a vault: reference in its command or args, where it stays text. Put the reference into an environment variable, and write $(NAME) in its place."),

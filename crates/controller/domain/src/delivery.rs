@@ -28,19 +28,26 @@ mod status {
 pub enum Answer {
     Accepted {
         named: Option<AttemptId>,
-        /// The init container's warning that the pod reads a reference as text.
-        unresolved: Option<String>,
     },
     /// The init container handles another push. The controller repeats the same attempt soon.
     Busy(Problem),
     /// The init container already has a `secret_id`.
-    DoneEarlier { named: Option<AttemptId>, cause: Problem },
+    DoneEarlier {
+        named: Option<AttemptId>,
+        cause: Problem,
+    },
     /// The push was meant for another pod. The controller reads the pod's status again.
     WrongPod(Problem),
     /// Vault refused the wrapping token; `used` if another client has used it. A new attempt follows.
-    TokenRefused { used: bool, cause: Problem },
+    TokenRefused {
+        used: bool,
+        cause: Problem,
+    },
     /// A new attempt follows, not before `retry_after`.
-    Unable { retry_after: Option<Duration>, cause: Problem },
+    Unable {
+        retry_after: Option<Duration>,
+        cause: Problem,
+    },
     /// The instance gets no further attempt.
     Final(Problem),
     /// No complete answer: only the end of the instance can settle the attempt.
@@ -65,7 +72,7 @@ impl Answer {
         };
 
         match status {
-            status::DONE => Self::Accepted { named, unresolved: None },
+            status::DONE => Self::Accepted { named },
             // The push did not arrive completely. The init container has used nothing of it and still waits.
             status::TOO_SLOW => Self::Unable { retry_after: None, cause: cause() },
             status::BUSY => Self::Busy(cause()),

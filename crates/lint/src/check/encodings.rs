@@ -28,7 +28,8 @@ impl Encodings {
         location: impl Fn(usize) -> Location,
     ) {
         for reference in &found.references {
-            if matches!(reference.encoding, None | Some(Encoding::None | Encoding::Base64)) {
+            // The other encodings leave a whole value as it is, or change it wherever it stands.
+            if !reference.encoding.is_some_and(escapes_whole_values) {
                 continue;
             }
 
@@ -37,8 +38,9 @@ impl Encodings {
             if !is_whole && !is_outside_of_url {
                 self.in_texts.insert(reference.id.clone());
             } else if self.whole_values.len() < LISTED_MAX {
-                let words: Vec<&str> = reference.words.split(' ').filter(|word| !word.starts_with("encode=")).collect();
-                let line = variable.filter(|_| is_whole).map(|variable| format!("{variable}={}", words.join(" ")));
+                let line = variable
+                    .filter(|_| is_whole)
+                    .map(|variable| format!("{variable}={}", reference.without_encoding()));
                 let message = message::mixed_encoding(line.map(|line| (reader.full_name(), line)));
                 self.whole_values.push((reference.id.clone(), location(reference.line), message));
             }
@@ -52,4 +54,10 @@ impl Encodings {
             }
         }
     }
+}
+
+fn escapes_whole_values(encoding: Encoding) -> bool {
+    use Encoding::{Json, Mysql, Properties, Shell, Url, Xml};
+
+    matches!(encoding, Url | Json | Xml | Properties | Shell | Mysql(_))
 }

@@ -5,10 +5,11 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 
 use references::description::Description;
-use references::text::{is_kept_ciphertext, searchable};
+use references::text::{Position, is_kept_ciphertext, searchable};
 use references::uses::{KeyNames, Place as UsePlace, uses};
 
 use super::Results;
+use super::places::{DataEdit, MissingEncodings};
 use crate::data::{Content, Data};
 use crate::error::{InputError, USES_MAX};
 use crate::finding::{Findings, Location};
@@ -53,7 +54,13 @@ impl Read<'_> {
     }
 }
 
-impl Entry<'_> {
+impl<'a> Entry<'a> {
+    fn edit(&self, key: &str, text: String) -> DataEdit<'a> {
+        let content = &self.data.values[key];
+
+        DataEdit { object: self.object, field: content.field, key: key.to_owned(), value: content.written(text) }
+    }
+
     pub(super) fn location(&self, key: &str, line: usize) -> Location {
         Location::new(self.object, self.data.values[key].node, &format!("key {key}"), line)
     }
@@ -203,6 +210,46 @@ impl<'a> Keys<'a> {
     fn count(&self, uses: usize) -> Result<(), InputError> {
         self.uses.set(self.uses.get() + uses);
         if self.uses.get() > USES_MAX { Err(InputError::TooManyUses) } else { Ok(()) }
+    }
+
+    /// After all pods. bank-vaults decodes the value of a reference in `binaryData`, and the init container cannot see
+    /// that field.
+    pub(super) fn check_binary_data(&self, findings: &mut Findings) -> Vec<DataEdit<'a>> {
+        let mut edits = Vec::new();
+
+        for entry in self.all.iter().filter(|entry| entry.is_checked()) {
+            for (key, KeyReferences { found, is_read }) in &entry.references {
+                let [reference] = found.references.as_slice() else { continue };
+                let is_binary =
+                    entry.data.values[key].field == "binaryData" && reference.position == Position::WholeValue;
+                if !is_binary || !is_read.get() || found.error.is_some() || reference.words.contains(' ') {
+                    continue;
+                }
+
+                findings.add(entry.location(key, 1), message::not_decoded());
+                if !entry.is_existing {
+                    edits.push(entry.edit(key, format!("vault:{} decode=base64", reference.words)));
+                }
+            }
+        }
+
+        edits
+    }
+
+    /// After all pods. An immutable object stays as it is, because the init container finds the same encodings.
+    pub(super) fn with_encodings(&self, missing: &MissingEncodings) -> Vec<DataEdit<'a>> {
+        let mut edits = Vec::new();
+
+        for entry in self.all.iter().filter(|entry| !entry.is_existing && !entry.object.node.is_true_at(&["immutable"]))
+        {
+            for (key, references) in &entry.references {
+                let content = &entry.data.values[key];
+                let completed = missing.completed(content.node, &searchable(&content.bytes), &references.found);
+                edits.extend(completed.map(|text| entry.edit(key, text)));
+            }
+        }
+
+        edits
     }
 
     /// After all pods.

@@ -7,6 +7,7 @@ mod fields;
 mod keys;
 mod no_effect;
 mod other_readers;
+mod places;
 mod pod_objects;
 mod pod_variables;
 mod secret_env;
@@ -15,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use self::encodings::Encodings;
 use self::keys::Keys;
+pub(crate) use self::places::DataEdit;
+use self::places::MissingEncodings;
 use self::pod_variables::PodCheck;
 use crate::error::{InputError, ROWS_MAX};
 use crate::finding::{Findings, Location};
@@ -48,6 +51,8 @@ pub(crate) struct Check<'a> {
     results: Results,
     for_policies: Vec<(&'a Object<'a>, Pod<'a>)>,
     pub(crate) changes: Vec<Change<'a>>,
+    /// These add `decode=base64`.
+    pub(crate) decodings: Vec<DataEdit<'a>>,
 }
 
 #[derive(serde::Serialize)]
@@ -67,15 +72,13 @@ pub(crate) struct Change<'a> {
     pub(crate) needs_label: bool,
     /// For `vault-resolve`.
     pub(crate) objects: Vec<String>,
-    /// For `vault-secret-env`.
-    pub(crate) lines: Vec<String>,
     pub(crate) variables: Vec<KeyVariable>,
     pub(crate) needs_keep: bool,
     /// A labelled pod sees its token only as long as it has no secrets.
     pub(crate) needs_token: bool,
 }
 
-/// A variable that `envFrom` defines, and `env` must define again. A line would copy a Secret's text into an annotation.
+/// A variable that `envFrom` defines, and `env` must define again. The object stays its only source.
 pub(crate) struct KeyVariable {
     pub(crate) container: String,
     pub(crate) name: String,
@@ -92,6 +95,7 @@ struct Results {
     /// The names of the variables that have a reference.
     variables: HashSet<String>,
     encodings: Encodings,
+    missing_encodings: MissingEncodings,
     /// Pods without the label read these objects.
     unseen: MissingObjects,
     /// Pods resolve these objects, so the listing lacks their references.
@@ -137,6 +141,7 @@ impl<'a> Check<'a> {
         }
 
         Ok(Self {
+            decodings: keys.check_binary_data(&mut results.findings),
             objects,
             values: options.values,
             allowed_unread: options.allowed_unread,
@@ -145,6 +150,11 @@ impl<'a> Check<'a> {
             for_policies,
             changes,
         })
+    }
+
+    /// Returns the edits that name the encoding of each reference whose file and place tell it.
+    pub(crate) fn encodings(&self) -> Vec<DataEdit<'a>> {
+        self.keys.with_encodings(&self.results.missing_encodings)
     }
 
     pub(crate) fn finish(self) -> Result<Report, InputError> {

@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 
 use references::description::Description;
-use references::text::Position;
+use references::place::Holder;
+use references::text::{Position, searchable};
 use references::uses::Place as UsePlace;
-use references::variable::{has_refused_notation, is_valid_name};
 
-use super::KeyVariable;
 use super::keys::{Keys, Read};
 use super::pod_variables::PodCheck;
+use super::{KeyVariable, places};
 use crate::error::InputError;
 use crate::listing::Unseen;
 use crate::message::{self, Need};
@@ -40,6 +40,10 @@ impl<'a> PodCheck<'a, '_> {
             };
 
             let is_replaced = variable.is_some_and(|(container, name)| self.secret_env.defines(container, name));
+            if let UsePlace::EnvFrom { container, name } = &read.usage {
+                self.check_hidden(read, container, name);
+            }
+
             let is_named = named.contains(read.entry.data.name.as_str());
             if !is_replaced && (is_named || !self.ignores(read)) {
                 let target = variable.map(|(container, name)| format!("{container}/{name}"));
@@ -63,6 +67,18 @@ impl<'a> PodCheck<'a, '_> {
         }
 
         Ok(())
+    }
+
+    /// A line that has copied a reference does not follow the edits of its object.
+    fn check_hidden(&mut self, read: &Read<'_>, container: &str, name: &str) {
+        let target = format!("{container}/{name}");
+        let ([reference], Some(of_line)) = (read.found.references.as_slice(), self.line_references.get(&target)) else {
+            return;
+        };
+
+        if reference.position == Position::WholeValue && reference.id != *of_line && !self.pod.ignores_references() {
+            self.results.findings.add(read.location(), message::hidden_reference(&self.object.full_name(), &target));
+        }
     }
 
     fn list_unseen(&mut self, keys: &Keys<'a>, description: &Description, named: &BTreeSet<&str>) {
@@ -109,18 +125,24 @@ impl<'a> PodCheck<'a, '_> {
 
         let findings = &mut self.results.findings;
         if let Some((line, error)) = &read.found.error {
-            findings.add(location(*line), error.clone());
-        } else if matches!(read.usage, UsePlace::File { .. }) {
-            for (line, message) in
-                read.found.references.iter().filter_map(|one| Some((one.line, one.misplaced.clone()?)))
-            {
-                findings.add(location(line), message);
+            return findings.add(location(*line), error.clone());
+        }
+
+        let content = &read.entry.data.values[read.key];
+        let path = if let UsePlace::File { path, .. } = &read.usage { Some(path.as_str()) } else { None };
+        if !self.results.missing_encodings.is_new(content.node, path) {
+            return;
+        }
+
+        for reference in read.found.references.iter().filter(|_| path.is_some()) {
+            if let Some(message) = &reference.misplaced {
+                findings.add(location(reference.line), message.clone());
             }
         }
 
-        if let Some(line) = read.found.line_without_encoding() {
-            findings.add(location(line), message::no_encoding());
-        }
+        let holder = path.map_or(Holder::Variable, |path| Holder::File { path, key: read.key });
+        let encodings = places::check(&searchable(&content.bytes), read.found, holder, location, findings);
+        self.results.missing_encodings.add(content.node, encodings);
     }
 
     fn check_read(&mut self, read: &Read<'_>, is_named: bool) {
@@ -154,19 +176,6 @@ impl<'a> PodCheck<'a, '_> {
 
     /// Defines a variable of `envFrom` again, so that the policy sees it.
     fn replace<'r>(&mut self, read: &Read<'r>, container: &'r str, name: &'r str) -> Need<'r> {
-        // A line would not follow the edits of an existing object, and an operator may rename the container.
-        let can_have_line = !read.entry.is_existing && self.pod.origin == Origin::BuiltIn;
-        if let [reference] = read.found.references.as_slice()
-            && can_have_line
-            && reference.position == Position::WholeValue
-            && !has_refused_notation(&reference.written())
-            && is_valid_name(name)
-        {
-            let line = format!("{container}/{name}={}", reference.words);
-            self.change.lines.push(line.clone());
-            return Need::Line(line);
-        }
-
         let object = &read.entry.data.name;
         self.change.objects.push(object.clone());
         self.change.variables.push(KeyVariable {

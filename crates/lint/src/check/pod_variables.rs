@@ -1,16 +1,17 @@
 //! Checks the references that a pod template has itself: in its variables and in our annotations.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use references::Source;
 use references::certificate::Issued;
 use references::line::{self, Line, LineError, REFERENCES_MAX};
+use references::place::Holder;
 use references::text::{Position, is_kept_ciphertext};
 use references::variable::{has_refused_notation, is_plain_sentence, is_valid_name};
 
 use super::keys::Keys;
 use super::secret_env::{EnvLine, SecretEnv};
-use super::{Change, Results};
+use super::{Change, Results, places};
 use crate::error::InputError;
 use crate::finding::Location;
 use crate::listing::Row;
@@ -26,6 +27,10 @@ pub(super) struct PodCheck<'a, 'r> {
     pub(super) secret_env: SecretEnv<'a>,
     pub(super) results: &'r mut Results,
     pub(super) change: Change<'a>,
+    /// Each line of `vault-secret-env` with one whole reference has its `PATH#KEY`.
+    pub(super) line_references: HashMap<String, String>,
+    /// The `[CONTAINER/]NAME` of each variable that has a value from Vault without an encoding for a URL.
+    raw_variables: HashSet<String>,
     /// Those that the policy counts.
     references: usize,
     issued: Issued,
@@ -51,7 +56,6 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             pod: pod.clone(),
             needs_label: false,
             objects: Vec::new(),
-            lines: Vec::new(),
             variables: Vec::new(),
             needs_keep: false,
             needs_token: false,
@@ -63,6 +67,8 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             secret_env,
             results,
             change,
+            line_references: HashMap::new(),
+            raw_variables: HashSet::new(),
             references: 0,
             issued: Issued::default(),
             is_refused: false,
@@ -77,6 +83,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
 
         self.check_objects(keys)?;
+        self.check_expansions();
         self.list_init_variables();
 
         if let Some(difference) = self.issued.mismatch() {
@@ -91,7 +98,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
 
         let mut change = self.change;
-        let adds_secrets = !change.objects.is_empty() || !change.lines.is_empty() || !change.variables.is_empty();
+        let adds_secrets = !change.objects.is_empty() || !change.variables.is_empty();
         change.needs_label = !self.pod.has_label() && (has_secrets || adds_secrets);
         change.needs_token = self.pod.has_label() && !has_secrets && self.pod.option("credentials").is_none();
 
@@ -116,6 +123,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.refuse(location(store.line), message::unparsable(&LineError::TruststoreAsText));
         }
 
+        self.raw_variables.extend(variable.filter(|_| places::is_raw(found)).map(str::to_owned));
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
         self.list_all(found);
@@ -190,10 +198,14 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         for EnvLine { number, target, value, seems_joined } in std::mem::take(&mut self.secret_env.lines) {
             let location = self.annotation("secret-env", number);
             if seems_joined && !self.pod.ignores_references() {
-                self.results.findings.add(location.clone(), message::joined_lines());
+                self.refuse(location.clone(), message::joined_lines());
             }
 
             let found = search(&value);
+            if let [Reference { position: Position::WholeValue, id, .. }] = found.references.as_slice() {
+                self.line_references.insert(target.to_owned(), id.clone());
+            }
+
             self.results.remember(&found, |_| location.clone());
             self.check_value(target, &value, &found, location);
         }
@@ -286,8 +298,28 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.refuse(location, message::malformed(Malformed::Notation));
         } else if found.references.iter().any(|reference| reference.position == Position::UrlEncoded) {
             self.refuse(location, message::malformed(Malformed::UrlEncoded));
-        } else if found.line_without_encoding().is_some() {
-            self.results.findings.add(location, message::no_encoding());
+        } else {
+            places::check(value, found, Holder::Variable, |_| location.clone(), &mut self.results.findings);
+        }
+    }
+
+    /// After all variables, because a text may use any of them.
+    fn check_expansions(&mut self) {
+        if self.raw_variables.is_empty() || self.pod.option("literal-env") == Some("true") {
+            return;
+        }
+
+        for container in self.pod.containers() {
+            let is_raw = |name: &str| {
+                self.raw_variables.contains(name) || self.raw_variables.contains(&format!("{}/{name}", container.name))
+            };
+            let values = container.node.items_at(&["env"]).iter().filter_map(|variable| variable.at(&["value"]));
+            let arguments = ["command", "args"].into_iter().flat_map(|field| container.node.items_at(&[field]));
+
+            for node in values.chain(arguments) {
+                let location = || Location::new(self.object, node, &format!("container {}", container.name), 1);
+                places::check_expansions(node.text().unwrap_or_default(), is_raw, location, &mut self.results.findings);
+            }
         }
     }
 

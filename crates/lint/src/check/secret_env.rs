@@ -13,8 +13,8 @@ use crate::pod::Pod;
 
 /// The pattern of `seemsJoined` in the policy.
 static JOINED_LINES: LazyLock<Regex> = LazyLock::new(|| {
-    let further_line = r"#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w-]+/[^\s#]*#\w)";
-    let plain_line_first = r"^[^=]*=(vault:)?[\w-]+/[^\s#]*#\S+\s+[\w./-]+=";
+    let further_line = r"#\S.*\s([a-z0-9-]+/)?([A-Z_][A-Z0-9_]*=.*#|[\w.-]+=(vault:)?[\w~-]+/[^\s#]*#\w)";
+    let plain_line_first = r"^[^=]*=(vault:)?[\w~-]+/[^\s#]*#\S+\s+[\w./-]+=";
 
     Regex::new(&format!("{further_line}|{plain_line_first}")).expect("the pattern is valid")
 });
@@ -83,7 +83,7 @@ impl<'a> SecretEnv<'a> {
         self.lines.push(EnvLine { number, target, value, seems_joined: is_text && JOINED_LINES.is_match(line) });
 
         let has_comment =
-            text.rsplit_once("${vault:").is_some_and(|(_, rest)| rest.contains(" #") || rest.contains("\t#"));
+            text.split_once("${vault:").is_some_and(|(_, rest)| rest.contains(" #") || rest.contains("\t#"));
         if has_comment && unquoted.is_none() { Err(Malformed::Comment) } else { Ok(()) }
     }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use serde_json::{Value, json};
 
 use super::patch::{self, Login};
-use crate::check::Change;
+use crate::check::{Change, DataEdit};
 use crate::object::Object;
 use crate::pod::Origin;
 use crate::yaml::{self, Node, Step, write};
@@ -16,8 +16,10 @@ use crate::yaml::{self, Node, Step, write};
 /// Kustomize has no schema for this field, and so merges no list in it.
 const UNMERGED_FIELD: &str = "/unmergedPodSpec";
 
-pub(super) fn patches(changes: &[Change<'_>], login: &Login) -> String {
-    let patches: Vec<Value> = changes.iter().flat_map(|change| patches_of(change, login)).collect();
+pub(super) fn patches(changes: &[Change<'_>], edits: &[DataEdit<'_>], login: &Login) -> String {
+    let mut patches: Vec<Value> = changes.iter().flat_map(|change| patches_of(change, login)).collect();
+    patches.extend(edits.iter().map(|edit| merge_patch(edit.object, patch::data(edit))));
+
     block(&json!({"patches": patches}))
 }
 

@@ -1,4 +1,4 @@
-//! `--fix`: adds to each pod template what it lacks, and checks the result.
+//! `--fix`: adds to each pod template and each reference what it lacks, and checks the result.
 
 mod kustomize;
 mod patch;
@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::patch::Login;
 use self::splice::Splices;
-use crate::check::{Change, Check, Options, Report};
+use crate::check::{Change, Check, DataEdit, Options, Report};
 use crate::error::InputError;
 use crate::object::Manifests;
 use crate::yaml::{self, Input};
@@ -28,34 +28,54 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
         let manifests = Manifests::parse(&fixed, options.used)?;
         let objects = manifests.objects(options.namespace)?;
         let check = Check::start(&objects, options)?;
-        if check.changes.is_empty() || round == ROUNDS {
-            return Ok(Fixed { report: check.finish()?, manifests: join(&fixed) });
+
+        let changed = check.changes.iter().map(|change| change.object);
+        let changed: Vec<_> = changed.chain(check.decodings.iter().map(|edit| edit.object)).collect();
+        if changed.is_empty() || round == ROUNDS {
+            // The report is of the references as the chart has got them, because it may have hashed that text.
+            let encodings = check.encodings();
+            let manifests = join(&edited(&fixed, |splices| add_data(splices, &encodings)));
+            return Ok(Fixed { report: check.finish()?, manifests });
         }
 
         // With an anchor, a new label could also become a part of the selector.
-        let (simple, others): (Vec<_>, Vec<_>) =
-            check.changes.iter().partition(|change| change.object.document.is_simple);
-        fixed = if others.is_empty() {
-            apply(&fixed, simple, |splices, change| {
-                splices.merge(change.pod.node, &patch::metadata(change, login));
-                for (container, variables) in patch::containers(change) {
-                    splices.merge(container.node, &variables);
-                }
-            })
-        } else {
-            apply(&fixed, others, |splices, change| splices.rewrite(&change.object.document.root))
-        };
+        let others: Vec<_> = changed.into_iter().filter(|object| !object.document.is_simple).collect();
+        fixed = edited(&fixed, |splices| {
+            for object in &others {
+                splices[object.input_index].rewrite(&object.document.root);
+            }
+            if others.is_empty() {
+                add_data(splices, &check.decodings);
+                check
+                    .changes
+                    .iter()
+                    .for_each(|change| add_change(&mut splices[change.object.input_index], change, login));
+            }
+        });
     }
 
     unreachable!("the last round returns")
 }
 
-fn apply(inputs: &[Input], changes: Vec<&Change<'_>>, add: impl Fn(&mut Splices<'_>, &Change<'_>)) -> Vec<Input> {
+fn edited(inputs: &[Input], add: impl FnOnce(&mut [Splices<'_>])) -> Vec<Input> {
     let mut splices: Vec<Splices<'_>> = inputs.iter().map(|input| Splices::new(&input.text)).collect();
-    for change in changes {
-        add(&mut splices[change.object.input_index], change);
-    }
+    add(&mut splices);
+
     inputs.iter().zip(splices).map(|(input, splices)| input.edited(&splices.new)).collect()
+}
+
+fn add_change(splices: &mut Splices<'_>, change: &Change<'_>, login: &Login) {
+    splices.merge(change.pod.node, &patch::metadata(change, login));
+    for (container, variables) in patch::containers(change) {
+        splices.merge(container.node, &variables);
+    }
+}
+
+/// A value with an anchor stays as it is, because an alias may repeat it in another format.
+fn add_data(splices: &mut [Splices<'_>], edits: &[DataEdit<'_>]) {
+    for edit in edits.iter().filter(|edit| edit.object.document.is_simple) {
+        splices[edit.object.input_index].merge(edit.object.node, &patch::data(edit));
+    }
 }
 
 fn join(inputs: &[Input]) -> Zeroizing<String> {
@@ -73,11 +93,15 @@ fn join(inputs: &[Input]) -> Zeroizing<String> {
 }
 
 /// The changes of [`fix`], as the field `patches` of a Kustomization.
+///
+/// They lack the encodings, which the init container finds by itself. Such a patch would copy a chart's file into Git.
 pub(crate) fn patches(inputs: &[Input], options: &Options<'_>, login: &Login) -> Result<String, InputError> {
     let manifests = Manifests::parse(inputs, options.used)?;
     let objects = manifests.objects(options.namespace)?;
     if objects.is_empty() {
         return Err(InputError::NothingToPatch);
     }
-    Ok(kustomize::patches(&Check::start(&objects, options)?.changes, login))
+
+    let check = Check::start(&objects, options)?;
+    Ok(kustomize::patches(&check.changes, &check.decodings, login))
 }

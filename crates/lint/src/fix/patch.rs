@@ -1,10 +1,10 @@
 //! A change of a pod template as patches to merge into the template and its containers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::check::{Change, KeyVariable};
+use crate::check::{Change, DataEdit, KeyVariable};
 use crate::object::PREFIX;
 use crate::pod::{LOGINS, PodContainer};
 
@@ -41,9 +41,6 @@ pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
     if !change.objects.is_empty() {
         set("annotations", "resolve", &[pod.resolved(), change.objects.clone()].concat().join(","));
     }
-    if !change.lines.is_empty() {
-        set("annotations", "secret-env", &with_lines(pod.option("secret-env").unwrap_or_default(), &change.lines));
-    }
 
     if change.needs_keep {
         set("annotations", "keep", "true");
@@ -55,15 +52,12 @@ pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
     template
 }
 
-fn is_label_value(role: &str) -> bool {
-    role.len() <= LABEL_BYTES_MAX && !role.starts_with('_') && !role.ends_with('_')
+pub(super) fn data(edit: &DataEdit<'_>) -> Value {
+    json!({edit.field: {&edit.key: *edit.value}})
 }
 
-fn with_lines(own: &str, lines: &[String]) -> String {
-    // Two objects of one name may give a line for the same variable.
-    let mut targets = BTreeSet::new();
-    let added = lines.iter().map(String::as_str).filter(|line| targets.insert(line.split('=').next()));
-    own.trim_end().lines().chain(added).flat_map(|line| [line, "\n"]).collect()
+fn is_label_value(role: &str) -> bool {
+    role.len() <= LABEL_BYTES_MAX && !role.starts_with('_') && !role.ends_with('_')
 }
 
 /// Returns each container that needs new variables, and its patch.
@@ -72,7 +66,7 @@ pub(super) fn containers<'a>(change: &Change<'a>) -> Vec<(PodContainer<'a>, Valu
     for KeyVariable { container, name, object, key } in &change.variables {
         let (kind, object) = object.split_once('/').unwrap_or_default();
         let field = if kind == "secret" { "secretKeyRef" } else { "configMapKeyRef" };
-        let variable = json!({"name": name, "valueFrom": {field: {"name": object, "key": key}}});
+        let variable = json!({"name": name, "valueFrom": {field: {"name": object, "key": key, "optional": true}}});
         by_container.entry(container).or_default().insert(name, variable);
     }
 

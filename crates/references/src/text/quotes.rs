@@ -12,7 +12,7 @@ pub enum Quotes {
 
 /// Reads a text from its start, in any number of pieces.
 #[derive(Default)]
-pub(super) struct Reader {
+pub(crate) struct Reader {
     open: Quotes,
     /// `None` at the start of a line.
     previous: Option<char>,
@@ -23,11 +23,11 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn quotes(&self) -> Quotes {
+    pub(crate) fn quotes(&self) -> Quotes {
         if self.is_comment || self.is_escaped || self.is_unclear { Quotes::Unclear } else { self.open }
     }
 
-    pub(super) fn read(&mut self, text: &str) {
+    pub(crate) fn read(&mut self, text: &str) {
         for c in text.chars() {
             if c == '\n' {
                 *self = Self { open: self.open, is_unclear: self.open != Quotes::None, ..Self::default() };

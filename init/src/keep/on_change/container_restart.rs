@@ -63,11 +63,15 @@ impl ContainerRestart {
             return false;
         }
         if !situation.are_changes_written {
-            self.attempt_since = None;
-            self.not_before = now + RETRY_AFTER;
+            self.postpone(now);
         }
 
         situation.are_changes_written
+    }
+
+    pub(super) fn postpone(&mut self, now: Time) {
+        self.attempt_since = None;
+        self.not_before = now + RETRY_AFTER;
     }
 
     /// Whether the credentials were revoked right after the last restart. The application may do that whenever it exits.

@@ -55,7 +55,9 @@ impl ChangeDriver {
         let waits_for_restart = match &self.mode {
             Mode::OnlyFiles | Mode::Reload(_) => false,
             Mode::Rollout { .. } => true,
-            Mode::InPlace(restart) => restart.schedule.attempt_since.is_none() && !restart.is_unsupported(),
+            Mode::InPlace(restart) => {
+                restart.schedule.attempt_since.is_none() && !restart.is_unsupported() && !restart.has_refused_edit
+            }
         };
         waits_for_restart && self.hold.is_active(now)
     }
@@ -101,6 +103,10 @@ impl ChangeDriver {
         let keeps_files = self.context.restarts_on_change() || self.own_failure() == Some(Failure::Reload);
         let usages = self.context.plan.iter().flat_map(|plan| &plan.usages);
         usages.map(|usage| if *usage == Usage::Updated && keeps_files { Usage::Fixed } else { *usage }).collect()
+    }
+
+    pub(crate) fn has_refused_edit(&self) -> bool {
+        matches!(&self.mode, Mode::InPlace(restart) if restart.has_refused_edit)
     }
 
     fn own_failure(&self) -> Option<Failure> {

@@ -12,8 +12,8 @@ use crate::files::restart_mark::{self, Mark};
 use crate::files::state_files::TERMINATING;
 use crate::keep::decisions::Machine;
 use crate::keep::health::Replaced;
-use crate::log;
 use crate::secrets::write_files::Volumes;
+use crate::{log, variables};
 
 /// The least time between two restarts. The kubelet has no back-off for them.
 const INTERVAL_MIN: Duration = Duration::from_secs(60);
@@ -30,6 +30,8 @@ pub(super) struct InPlace {
     /// The exits after which the kubelet has restarted only `keep`.
     misses: u32,
     is_terminating: bool,
+    /// After an edit of an object, a restarted container would read a reference as text.
+    pub(super) has_refused_edit: bool,
 }
 
 impl InPlace {
@@ -51,7 +53,13 @@ impl InPlace {
         };
 
         let not_before = restart_mark::after_last_exit(&context.directory, interval, Clocks::read());
-        Ok(Self { context, schedule: ContainerRestart::new(not_before, seed), misses, is_terminating: false })
+        Ok(Self {
+            context,
+            schedule: ContainerRestart::new(not_before, seed),
+            misses,
+            is_terminating: false,
+            has_refused_edit: false,
+        })
     }
 
     pub(super) fn is_unsupported(&self) -> bool {
@@ -80,6 +88,14 @@ impl InPlace {
         };
 
         if !self.schedule.step(situation, now.boot) || self.is_pod_terminating() {
+            return Ok(());
+        }
+
+        let checked = volumes.plan.check_restart(&variables::get);
+        self.has_refused_edit = checked.is_err();
+        if let Err(failure) = checked {
+            log::error(&format!("A secret has changed, but the containers do not restart. {}", failure.what));
+            self.schedule.postpone(now.boot);
             return Ok(());
         }
 

@@ -10,14 +10,12 @@ use wire::warning::Warning;
 use crate::clock::Time;
 use crate::keep::secrets::schedule::SourceId;
 use crate::log;
-use crate::secrets::write_files::Volumes;
 
 /// How long a warning is reported. One report may get lost.
 const WARN_FOR: Duration = Duration::from_secs(60);
 
+#[derive(Default)]
 pub(crate) struct ValueWarnings {
-    /// The init container or `keep` has already warned of these.
-    in_texts: Vec<(Warning, String)>,
     /// `keep` has already warned of these references.
     expired_certificates: BTreeMap<SourceId, BTreeSet<String>>,
     refused_values: BTreeMap<SourceId, RefusedValue>,
@@ -27,25 +25,6 @@ pub(crate) struct ValueWarnings {
 }
 
 impl ValueWarnings {
-    pub(crate) fn new(volumes: Option<&Volumes>) -> Self {
-        Self {
-            in_texts: volumes.map(Volumes::text_warnings).unwrap_or_default(),
-            expired_certificates: BTreeMap::new(),
-            refused_values: BTreeMap::new(),
-            reported_until: Vec::new(),
-            rolled_back_until: Time::ZERO,
-        }
-    }
-
-    pub(crate) fn check_encodings(&mut self, volumes: &Volumes, now: Time) {
-        let earlier = std::mem::take(&mut self.in_texts);
-        let current = volumes.text_warnings();
-        for (warning, place) in current.iter().filter(|found| !earlier.contains(found)) {
-            self.add(*warning, place, now);
-        }
-        self.in_texts = current;
-    }
-
     /// A certificate expires without a change of its secret, so each read counts.
     pub(crate) fn check_certificates(&mut self, source: SourceId, expired: BTreeSet<String>, now: Time) {
         let earlier = self.expired_certificates.remove(&source).unwrap_or_default();

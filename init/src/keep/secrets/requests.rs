@@ -20,7 +20,7 @@ use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
-use crate::secrets::write_files::{Unchanged, Volumes, refused_value};
+use crate::secrets::write_files::{Unchanged, Volumes};
 use crate::secrets::wrong_values::{expired_certificates, null_references};
 use crate::vault::VaultError;
 use crate::{clock, log};
@@ -102,9 +102,10 @@ impl Shared {
             self.unreported_writes.fetch_add(1, Ordering::Relaxed);
         }
 
+        let refused_key = written.as_ref().err().and_then(|failure| failure.key.as_deref());
         Ok(Completed::Read {
             expired_certificates: expired_certificates(&self.plan, id, &values, clock::now()),
-            refused_value: if written.is_ok() { None } else { refused_value(&self.plan, id, &values).map(Box::new) },
+            refused_value: refused_key.map(|key| Box::new(RefusedValue::new(key))),
             source: id,
             lifetime,
             version: values.version,

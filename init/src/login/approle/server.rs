@@ -351,11 +351,6 @@ impl State {
                     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(secs));
                 }
 
-                let warning = self.handler.context.unresolved.as_deref();
-                if let Some(value) = warning.filter(|_| outcome.status == answer::DONE).and_then(header_value) {
-                    response.headers_mut().insert(answer::UNRESOLVED_HEADER, value);
-                }
-
                 response
             }
             // Only if the task panicked.
@@ -384,11 +379,6 @@ impl State {
             self.send(Event::Flushed).await;
         }
     }
-}
-
-fn header_value(text: &str) -> Option<HeaderValue> {
-    let printable = text.chars().map(|c| if c.is_ascii_graphic() { c } else { ' ' });
-    HeaderValue::try_from(printable.take(answer::UNRESOLVED_CHARS_MAX).collect::<String>()).ok()
 }
 
 fn response(status: u16, body: String) -> Response<Full<Bytes>> {

@@ -1,119 +1,111 @@
-//! Finds the references that would reach a container as text, and says how to resolve them.
+//! Finds the references in Secrets and ConfigMaps that would not reach a container as their values.
 //!
 //! A message has names, line numbers and the paths of references, but no other part of a value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use references::encoding::Encoding;
-use references::text::{self, Piece, Position, TextError};
+use references::description::Key;
+use references::line::Target;
+use references::text::{self, Unresolved};
 use references::uses::{Place, Use};
-use references::{Reference, encode};
+use references::{STORE_VARIABLE, Source};
 
 use super::objects::PodObjects;
+use super::{OPT_OUT, Plan};
 use crate::exit::{Cause, ExitError};
 use crate::log;
-use crate::variables::{Get, invalid};
+use crate::variables::Get;
 
-/// How many places a message shows, and how many bytes of lines, so that it fits into an Event.
+/// How many places a message shows, and how many bytes of variables, so that it fits into an Event.
 const PLACES_MAX: usize = 3;
-const LINES_BYTES_MAX: usize = 400;
-
-const OPT_OUT: &str = "If the application resolves references itself, add the annotation \
-                       pod.boostport.com/vault-unresolved-references: ignore.";
-
-/// The first well-formed reference in a value.
-#[derive(Clone)]
-struct Found {
-    line: usize,
-    form: Form,
-}
-
-#[derive(Clone)]
-enum Form {
-    /// With the reference, as a line of `vault-secret-env` has it.
-    WholeValue(String),
-    InText,
-    WithoutBraces,
-}
+const VARIABLES_BYTES_MAX: usize = 400;
 
 struct Finding<'a> {
     used: &'a Use,
-    found: Found,
+    line: usize,
+    form: Unresolved,
 }
 
-/// Looks for references in the objects that the pod has not named. Returns a warning, or fails, as
-/// UNRESOLVED_REFERENCES says.
-pub(super) fn unnamed_objects(get: Get<'_>, pod: Result<&PodObjects, &ExitError>) -> Result<Option<String>, ExitError> {
-    let find = || {
-        let pod = pod.map_err(ExitError::clone)?;
-        let message = message(pod, &findings(pod, |used| !pod.is_named(&used.key.object))?);
-        let message = message.or(get("ENCODED_VARIABLES").as_deref().map(encoded_variables));
-        Ok::<_, ExitError>(message.map(|message| format!("{message} {OPT_OUT}")))
-    };
+/// Fails if the pod reads a reference from an object that it has not named.
+pub(super) fn unnamed_objects(pod: &PodObjects) -> Result<(), ExitError> {
+    let message = message(pod, &findings(pod, |used| !pod.is_named(&used.key.object))?);
 
-    match get("UNRESOLVED_REFERENCES").as_deref() {
-        None | Some("ignore") => Ok(None),
-        Some("refuse") => refuse(find()?).map(|()| None),
-        // A check that only warns must not keep the pod from starting.
-        Some("warn") => Ok(find().inspect_err(|failure| log::warning(&failure.what)).unwrap_or_default()),
-        Some(_) => Err(invalid("Invalid UNRESOLVED_REFERENCES. Valid values are \"ignore\", \"warn\" and \"refuse\".")),
-    }
-}
-
-/// `names`: the variables in which the policy has seen a URL-encoded reference.
-fn encoded_variables(names: &str) -> String {
-    format!(
-        "The pod reads a URL-encoded vault: reference as text, from the variable {names}. Define it with a line of the \
-         annotation pod.boostport.com/vault-secret-env, and write ${{vault:PATH#KEY encode=url}} there."
-    )
+    refuse(message.map(|message| format!("{message} {OPT_OUT}")))
 }
 
 /// Fails if the pod takes a reference from a named object with `envFrom`.
 pub(super) fn env_from(pod: &PodObjects) -> Result<(), ExitError> {
     let is_checked = |used: &Use| pod.is_named(&used.key.object) && matches!(used.place, Place::EnvFrom { .. });
-    refuse(message(pod, &findings(pod, is_checked)?))
+    let mut findings = findings(pod, is_checked)?;
+    findings.retain(|finding| !pod.ignores_references || !matches!(finding.form, Unresolved::WithoutKey));
+
+    refuse(message(pod, &findings))
+}
+
+/// Fails if a line of vault-secret-env hides another reference of `envFrom`. An edit of the object would have no effect.
+///
+/// ADDED_VARIABLES has the `CONTAINER/NAME` of these lines.
+pub(super) fn added_variables(pod: &PodObjects, plan: &Plan, get: Get<'_>) -> Result<(), ExitError> {
+    let added = get("ADDED_VARIABLES").unwrap_or_default();
+    let added: BTreeSet<_> = added.lines().filter_map(|line| line.split_once('/')).collect();
+
+    for entry in &plan.entries {
+        let Target::Variable { container, name } = &entry.target else { continue };
+        if !added.contains(&(container, name)) {
+            continue;
+        }
+        let Some((origin, mut source, key)) = hidden_reference(pod, container, name)? else { continue };
+
+        let has_store = source.expand_store(get(STORE_VARIABLE).as_deref()).is_ok();
+        if !has_store || source != plan.sources[entry.source] || Some(key) != entry.key {
+            return refuse(Some(format!(
+                "The line {container}/{name} of vault-secret-env hides another reference in {origin}, which the \
+                 container reads with envFrom. Delete the line, and run lint --fix again. If the line is meant, \
+                 define the variable in the container's env."
+            )));
+        }
+    }
+
+    Ok(())
+}
+
+/// Returns the origin, the source and the key of the reference that `envFrom` would give this variable.
+fn hidden_reference(
+    pod: &PodObjects,
+    container: &str,
+    name: &str,
+) -> Result<Option<(String, Source, String)>, ExitError> {
+    let containers = pod.description.containers.iter().filter(|one| one.name == container);
+
+    for env_from in containers.flat_map(|one| &one.env_from).rev() {
+        let Some(key) = name.strip_prefix(&env_from.prefix) else { continue };
+        let key = Key { object: env_from.object.clone(), name: key.to_owned(), is_optional: true };
+        let Some(value) = pod.value(&key)? else { continue };
+
+        return Ok(match text::first_unresolved(&text::searchable(&value)) {
+            Some((_, Unresolved::WholeValue(source, in_secret))) => Some((key.origin(), source, in_secret)),
+            _ => None,
+        });
+    }
+
+    Ok(None)
 }
 
 fn refuse(message: Option<String>) -> Result<(), ExitError> {
     message.map_or(Ok(()), |message| Err(ExitError::new(Cause::Reference, message)))
 }
 
-fn first_reference(text: &str) -> Option<Found> {
-    text::scan(text).into_iter().find_map(|piece| match piece {
-        Piece::Reference { line, words, position, .. } => {
-            let reference = text::well_formed(&words)?;
-            let form = if position == Position::WholeValue {
-                Form::WholeValue(shown(&reference, &words))
-            } else {
-                Form::InText
-            };
-            Some(Found { line, form })
-        }
-        Piece::Invalid { line, error: TextError::WithoutBraces } => Some(Found { line, form: Form::WithoutBraces }),
-        Piece::Invalid { .. } | Piece::Text(_) => None,
-    })
-}
-
-/// Only what the parser has understood, because other words could be a password.
-fn shown(reference: &Reference, words: &str) -> String {
-    let key = encode(reference.key.as_deref().unwrap_or_default());
-    let is_option =
-        |word: &&str| *word == "decode=base64" || word.strip_prefix("encode=").and_then(Encoding::parse).is_some();
-    let options: String = words.split_whitespace().filter(is_option).flat_map(|option| [" ", option]).collect();
-    format!("{}#{key}{options}", reference.source)
-}
-
 fn findings(pod: &PodObjects, is_checked: impl Fn(&Use) -> bool) -> Result<Vec<Finding<'_>>, ExitError> {
     // Many containers may read one key.
-    let mut by_origin: BTreeMap<String, Option<Found>> = BTreeMap::new();
+    let mut by_origin = BTreeMap::new();
     let mut findings = Vec::new();
     for used in pod.uses.iter().filter(|used| is_checked(used)) {
         let origin = used.key.origin();
         if !by_origin.contains_key(&origin) {
-            let found = pod.value(&used.key)?.and_then(|value| first_reference(&text::searchable(&value)));
+            let found = pod.value(&used.key)?.and_then(|value| text::first_unresolved(&text::searchable(&value)));
             by_origin.insert(origin.clone(), found);
         }
-        findings.extend(by_origin[&origin].clone().map(|found| Finding { used, found }));
+        findings.extend(by_origin[&origin].clone().map(|(line, form)| Finding { used, line, form }));
     }
 
     Ok(findings)
@@ -126,18 +118,15 @@ fn message(pod: &PodObjects, findings: &[Finding<'_>]) -> Option<String> {
 
     let mut places = BTreeSet::new();
     let mut objects = BTreeSet::new();
-    let mut lines = BTreeSet::new();
-    for Finding { used, found } in findings {
-        places.insert(format!("{}, line {}", used.key.origin(), found.line));
-        match (&used.place, &found.form) {
-            (Place::EnvFrom { container, name }, Form::WholeValue(reference)) => {
-                lines.insert(format!("{container}/{name}={reference}"))
-            }
-            (Place::EnvFrom { container, name }, _) => {
-                lines.insert(format!("{container}/{name}=TEXT${{vault:PATH#KEY}}TEXT"))
-            }
-            _ => objects.insert(used.key.object.as_str()),
-        };
+    let mut variables = BTreeSet::new();
+    for Finding { used, line, .. } in findings {
+        places.insert(format!("{}, line {line}", used.key.origin()));
+        if !pod.is_named(&used.key.object) {
+            objects.insert(used.key.object.as_str());
+        }
+        if let Place::EnvFrom { container, name } = &used.place {
+            variables.insert(format!("{container}: {}", definition(name, &used.key)));
+        }
     }
 
     let mut sentences = vec![format!("The pod reads a vault: reference as text, from {}.", some_places(&places))];
@@ -146,18 +135,29 @@ fn message(pod: &PodObjects, findings: &[Finding<'_>]) -> Option<String> {
         sentences.push(format!("Add the annotation `pod.boostport.com/vault-resolve: {}`.", all.join(",")));
     }
 
-    if !lines.is_empty() {
+    if !variables.is_empty() {
         sentences.push(format!(
-            "envFrom cannot be resolved: give the annotation pod.boostport.com/vault-secret-env {}.",
-            all_lines(&lines)
+            "envFrom cannot be resolved, so run lint --fix, or add to the container's env {}.",
+            all_variables(&variables)
         ));
     }
 
-    if findings.iter().any(|finding| matches!(finding.found.form, Form::WithoutBraces)) {
+    if findings.iter().any(|finding| matches!(finding.form, Unresolved::WithoutBraces)) {
         sentences.push("Inside a text, write a reference as ${vault:PATH#KEY}.".to_owned());
+    }
+    if findings.iter().any(|finding| matches!(finding.form, Unresolved::WithoutKey)) {
+        sentences.push("A reference needs #KEY directly after its path.".to_owned());
     }
 
     Some(sentences.join(" "))
+}
+
+/// It is optional, so that the object stays the only source of the variable.
+fn definition(variable: &str, key: &Key) -> String {
+    let (kind, object) = key.object.split_once('/').unwrap_or_default();
+    let field = if kind == "secret" { "secretKeyRef" } else { "configMapKeyRef" };
+
+    format!("{{name: {variable}, valueFrom: {{{field}: {{name: {object}, key: {}, optional: true}}}}}}", key.name)
 }
 
 fn some_places(places: &BTreeSet<String>) -> String {
@@ -168,17 +168,17 @@ fn some_places(places: &BTreeSet<String>) -> String {
     }
 }
 
-/// The user needs each line. If they do not fit into the message, they are logged.
-fn all_lines(lines: &BTreeSet<String>) -> String {
-    let quoted: Vec<String> = lines.iter().map(|line| format!("`{line}`")).collect();
+/// The user needs each variable. If they do not fit into the message, they are logged.
+fn all_variables(variables: &BTreeSet<String>) -> String {
+    let quoted: Vec<String> = variables.iter().map(|variable| format!("`{variable}`")).collect();
     let all = quoted.join("; ");
-    if all.len() <= LINES_BYTES_MAX {
-        return format!("the line {all}");
+    if all.len() <= VARIABLES_BYTES_MAX {
+        return all;
     }
 
-    for line in lines {
-        log::warning(&format!("vault-secret-env needs this line: {line}"));
+    for variable in variables {
+        log::warning(&format!("Add this variable to the container {variable}"));
     }
 
-    format!("the {} lines in the log of this container, such as {}", lines.len(), quoted[0])
+    format!("the {} variables in the log of this container, such as {}", variables.len(), quoted[0])
 }

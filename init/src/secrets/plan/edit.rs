@@ -6,13 +6,14 @@
 use std::path::PathBuf;
 
 use references::line::Line;
+use references::text;
 use references::uses::Place;
 
 use super::objects::{self, PodObjects};
-use super::snapshot::Snapshot;
+use super::snapshot::{Destination, Snapshot, variable_key};
 use super::template::{Resolved, Template};
-use super::{Entry, Plan, Wanted};
-use crate::exit::ExitError;
+use super::{Entry, Plan, check};
+use crate::exit::{Cause, ExitError};
 use crate::secrets::tree::Tree;
 use crate::variables::Get;
 
@@ -60,8 +61,8 @@ impl Plan {
     }
 
     /// Whether the objects have an edit that `keep` cannot apply: in a variable, or with a new reference.
-    pub(crate) fn needs_full_run(&self, now: &Wanted, get: Get<'_>) -> bool {
-        let (Some(resolved), Some(new)) = (&self.resolved, &now.plan) else { return false };
+    pub(crate) fn needs_full_run(&self, now: Option<&Self>, get: Get<'_>) -> bool {
+        let (Some(resolved), Some(new)) = (&self.resolved, now) else { return false };
         let is_same_part = |own: usize, other: usize| {
             let own = &self.entries[own];
             let other = &new.entries[other];
@@ -76,6 +77,30 @@ impl Plan {
                 .zip(new.variable_templates())
                 .any(|(own, other)| !own.is_same(other, is_same_part))
             || (0..resolved.volumes.len()).any(|volume| self.read_edit(resolved, volume, get).is_err())
+    }
+
+    /// Fails if a container that starts with the current files would read a reference as text, after an edit.
+    pub(crate) fn check_restart(&self, get: Get<'_>) -> Result<(), ExitError> {
+        let pod = PodObjects::read(get)?;
+        if !pod.ignores_references {
+            check::unnamed_objects(&pod)?;
+        }
+        check::env_from(&pod)?;
+
+        for used in pod.uses.iter().filter(|used| pod.is_named(&used.key.object)) {
+            let Place::Variable { container, index } = &used.place else { continue };
+            let destination = Destination::Variable { container: container.clone(), key: variable_key(*index) };
+            if self.variable_templates().any(|template| template.destination == destination) {
+                continue;
+            }
+
+            if pod.value(&used.key)?.is_some_and(|value| text::first_line(&text::searchable(&value)).is_some()) {
+                let what = format!("An edit has put a reference into {}. Replace the pod.", used.key.origin());
+                return Err(ExitError::new(Cause::Reference, what));
+            }
+        }
+
+        Ok(())
     }
 
     fn find_part(&self, known: &[usize], line: Line) -> Option<usize> {

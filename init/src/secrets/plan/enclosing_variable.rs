@@ -4,7 +4,7 @@
 //! names the user's variable in the line's comment.
 
 /// The names of the policy's variables start with this.
-const PREFIX: &str = "VAULT_REFERENCE_";
+pub(super) const PREFIX: &str = "VAULT_REFERENCE_";
 
 /// The user's variable follows this.
 const COMMENT: &str = " # in ";

@@ -6,6 +6,7 @@ mod check;
 pub(crate) mod edit;
 mod enclosing_variable;
 mod objects;
+pub(crate) mod pod_texts;
 mod readers;
 pub(super) mod snapshot;
 pub(crate) mod template;
@@ -16,15 +17,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use references::Source;
-use references::line::{self, Line, LineError, Options, REFERENCES_MAX, Target, TargetParser};
+use references::certificate::Issued;
+use references::line::{self, FILES_MAX, Line, LineError, Options, REFERENCES_MAX, Target, TargetParser};
+use references::{Source, encode};
+use wire::warning::Warning;
 
 use self::objects::PodObjects;
+use self::pod_texts::VariablePlaces;
 use self::readers::Readers;
 pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot};
 use self::template::{Resolved, Template};
-use crate::exit::{self, ExitError, STATEFUL_SET_ADVICE};
+use crate::exit::{self, Cause, ExitError, STATEFUL_SET_ADVICE};
 use crate::variables::{self, Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
@@ -39,12 +43,11 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 /// How much of an invalid line is quoted, so that the remedy fits into the log line.
 const QUOTED_BYTES_MAX: usize = 200;
 
-pub(crate) struct Wanted {
-    /// `None`: the pod has no references, and no objects to resolve.
-    pub(crate) plan: Option<Plan>,
-    /// With UNRESOLVED_REFERENCES=warn: which references the pod reads as text.
-    pub(crate) unresolved: Option<String>,
-}
+/// One reference may go into several variables and texts, with other options. Each value for a text takes a file.
+const VALUES_MAX: usize = 2 * REFERENCES_MAX;
+
+const OPT_OUT: &str = "If the application resolves references itself, add the annotation \
+                       pod.boostport.com/vault-unresolved-references: ignore.";
 
 /// What to read from Vault, and where to write it.
 pub(crate) struct Plan {
@@ -63,6 +66,9 @@ pub(crate) struct Plan {
     pub(super) entries: Vec<Entry>,
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
+    /// The distinct references: the index of a source, and a key.
+    references: BTreeSet<(usize, Option<String>)>,
+    pub(super) variable_places: VariablePlaces,
     /// `None` without SECRET_RESOLVE.
     pub(crate) resolved: Option<Resolved>,
     pub(super) files_path: PathBuf,
@@ -78,18 +84,26 @@ pub(super) struct Entry {
     pub(super) options: Options,
 }
 
-pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> {
-    // The kubelet updates the objects, so `keep` reads what the init container has saved.
-    let objects = (command == Command::Init).then(|| PodObjects::read(get));
-    let unresolved = match &objects {
-        Some(objects) => check::unnamed_objects(get, objects.as_ref())?,
-        None => None,
-    };
-
+/// Returns `None` if the pod has no references, and no objects to resolve.
+pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitError> {
+    let texts = pod_texts::read(get)?;
     let mut plan = Plan::from_lines(get)?;
-    if get("SECRET_RESOLVE").is_some() {
-        plan.add_objects(objects.transpose()?.as_ref(), get)?;
+
+    // The kubelet updates the objects, so `keep` reads what the init container has saved.
+    let objects = (command == Command::Init).then(|| PodObjects::read(get)).transpose()?;
+    if let Some(objects) = objects.as_ref().filter(|objects| !objects.ignores_references) {
+        pod_texts::check(&texts)?;
+        check::unnamed_objects(objects)?;
+        check::added_variables(objects, &plan, get)?;
     }
+
+    if get("SECRET_RESOLVE").is_some() {
+        plan.add_objects(objects.as_ref(), get)?;
+    }
+    if command == Command::Init {
+        plan.check_certificates()?;
+    }
+    plan.variable_places = VariablePlaces::find(&plan, &texts, get)?;
 
     let readers = Readers::read(get);
     plan.usages = plan.find_usages(&readers);
@@ -100,7 +114,7 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Wanted, ExitError> 
         return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
     }
 
-    Ok(Wanted { plan: (!is_empty).then_some(plan), unresolved })
+    Ok((!is_empty).then_some(plan))
 }
 
 impl Plan {
@@ -115,6 +129,8 @@ impl Plan {
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
             entries: Vec::new(),
             descriptions: BTreeMap::new(),
+            references: BTreeSet::new(),
+            variable_places: VariablePlaces::default(),
             resolved: None,
             files_path: path("SECRETS_PATH", SECRETS_PATH),
             env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
@@ -127,7 +143,7 @@ impl Plan {
                 let Err(why) = plan.add_line(line, target, get) else { continue };
 
                 errors.push(invalid_line(variable, index + 1, line, &why));
-                if matches!(why, LineError::TooMany) || errors.len() >= REFERENCES_MAX {
+                if matches!(why, LineError::TooMany | LineError::TooManyFiles) || errors.len() >= REFERENCES_MAX {
                     break;
                 }
             }
@@ -150,6 +166,26 @@ impl Plan {
         }
 
         Ok(())
+    }
+
+    /// Each request issues a certificate with a key of its own.
+    fn check_certificates(&self) -> Result<(), ExitError> {
+        let mut issued = Issued::default();
+        for entry in &self.entries {
+            issued.add(&self.sources[entry.source], entry.key.as_deref());
+        }
+
+        match issued.mismatch() {
+            Some(difference) => Err(ExitError::new(Cause::Reference, Warning::KeyMismatch.text(&difference))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns `PATH#KEY`.
+    pub(super) fn reference(&self, entry: &Entry) -> String {
+        let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
+
+        format!("{}{key}", self.sources[entry.source])
     }
 
     /// Says where the value of an entry goes, in the user's names.
@@ -259,7 +295,14 @@ impl Plan {
             }
         }
 
-        if self.entries.len() == REFERENCES_MAX {
+        let is_file = entry.target.is_file();
+        let of_its_kind = self.entries.iter().filter(|other| other.target.is_file() == is_file).count();
+        if is_file && of_its_kind == FILES_MAX {
+            return Err(LineError::TooManyFiles);
+        }
+
+        self.references.insert((source_index, entry.key.clone()));
+        if self.references.len() > REFERENCES_MAX || !is_file && of_its_kind == VALUES_MAX {
             return Err(LineError::TooMany);
         }
 

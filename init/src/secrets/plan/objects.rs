@@ -25,6 +25,8 @@ pub(super) struct PodObjects {
     /// SECRET_RESOLVE.
     pub(super) named: Vec<String>,
     pub(super) duplicates: Duplicates,
+    /// The user has said that a reference may stay text.
+    pub(super) ignores_references: bool,
     path: PathBuf,
 }
 
@@ -54,7 +56,9 @@ impl PodObjects {
             Some("first") => Duplicates::First,
             Some(_) => Duplicates::Last,
         };
-        Ok(Self { uses: uses(&description, &names), description, named, duplicates, path })
+        let ignores_references = get("UNRESOLVED_REFERENCES").as_deref() == Some("ignore");
+
+        Ok(Self { uses: uses(&description, &names), description, named, duplicates, ignores_references, path })
     }
 
     pub(super) fn is_named(&self, object: &str) -> bool {

@@ -10,8 +10,8 @@ use references::text::{self, Piece};
 use references::uses::{Place, Use};
 use serde::{Deserialize, Serialize};
 
-use super::check;
 use super::objects::{Duplicates, PodObjects};
+use super::{OPT_OUT, check};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 use crate::secrets::write_files::env_file;
@@ -32,7 +32,7 @@ pub(crate) struct Snapshot {
     pub(crate) texts: Vec<Text>,
 }
 
-/// A value with a reference or an escape.
+/// A file with a reference or an escape, or a variable.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Text {
     /// The object and the key.
@@ -55,8 +55,6 @@ pub(crate) struct StartFiles {
     pub(crate) snapshot: File,
     /// For each of [`Snapshot::volumes`], the values without a reference.
     pub(crate) copies: Vec<Tree>,
-    /// The place of the first `${vault:PATH}` without a key.
-    pub(crate) without_key: Option<String>,
     /// The place of the first ciphertext of the transit engine.
     pub(crate) ciphertext: Option<String>,
 }
@@ -72,6 +70,10 @@ pub(super) fn object_of(origin: &str) -> &str {
     origin.split(',').next().unwrap_or_default()
 }
 
+pub(super) fn key_of(origin: &str) -> &str {
+    origin.rsplit(' ').next().unwrap_or_default()
+}
+
 impl Snapshot {
     pub(super) fn take(pod: &PodObjects) -> Result<(Self, StartFiles), ExitError> {
         check::env_from(pod)?;
@@ -84,14 +86,16 @@ impl Snapshot {
         }
 
         let mut bytes = 0;
-        let mut without_key = None;
         let mut ciphertext = None;
         for used in uses {
             let origin = used.key.origin();
             let missing = || failed(format!("There is no {origin}. Add the key, or make its use optional."));
             let value = pod.value(&used.key)?.ok_or_else(missing)?;
-            let line = text::line_without_key(&text::searchable(&value));
-            without_key = without_key.or(line.map(|line| format!("{origin}, line {line}")));
+            if let Some(line) = text::line_without_key(&text::searchable(&value)).filter(|_| !pod.ignores_references) {
+                return Err(failed(format!(
+                    "Invalid reference in {origin}, line {line}: it has no key. Write ${{vault:PATH#KEY}}. {OPT_OUT}"
+                )));
+            }
             ciphertext =
                 ciphertext.or(str::from_utf8(&value).is_ok_and(text::is_kept_ciphertext).then(|| origin.clone()));
 
@@ -110,22 +114,16 @@ impl Snapshot {
                 (None, Destination::File { volume, path, mode }) => {
                     copies[volume].insert(path, File { mode, content: value });
                 }
-                (None, Destination::Variable { container, key }) if pod.duplicates == Duplicates::Last => {
-                    env_file::definition(&key, &value).map_err(|why| lost_definition(&origin, why))?;
-                    let content = Secret(String::from_utf8_lossy(&value).into_owned().into());
-                    snapshot.texts.push(Text {
-                        origin,
-                        destination: Destination::Variable { container, key },
-                        content,
-                    });
+                (None, Destination::Variable { container, key }) => {
+                    let content = plain_variable(pod, &origin, &key, &value)?;
+                    let destination = Destination::Variable { container, key };
+                    snapshot.texts.extend(content.map(|content| Text { origin, destination, content }));
                 }
-                // The kubelet skips our `fileKeyRef`, so the pod's own definition stays.
-                (None, Destination::Variable { .. }) => {}
             }
         }
 
         let content = serde_json::to_vec(&snapshot).expect("strings and numbers can be encoded").into();
-        Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies, without_key, ciphertext }))
+        Ok((snapshot, StartFiles { snapshot: File { mode: PRIVATE_MODE, content }, copies, ciphertext }))
     }
 
     pub(super) fn load(env_path: &Path) -> Result<Self, ExitError> {
@@ -158,7 +156,7 @@ impl Snapshot {
                 Some(Destination::File { volume, path: path.clone(), mode: mode | PRIVATE_MODE })
             }
             Place::Variable { container, index } => {
-                Some(Destination::Variable { container: container.clone(), key: format!("VAULT_KEY_{index}") })
+                Some(Destination::Variable { container: container.clone(), key: variable_key(*index) })
             }
             Place::EnvFrom { .. } => None,
         }
@@ -169,6 +167,23 @@ impl Snapshot {
             Destination::File { volume, .. } => volume < self.volumes.len(),
             Destination::Variable { .. } => true,
         })
+    }
+}
+
+/// The policy gives this key to the second definition of the variable with this index.
+pub(super) fn variable_key(index: usize) -> String {
+    format!("VAULT_KEY_{index}")
+}
+
+/// A plain value is saved too. The kubelet reads the object again when it restarts a container, and an edit may have made
+/// a reference of the value by then.
+///
+/// `None`: the kubelet skips our `fileKeyRef`, so the pod's own definition stays.
+fn plain_variable(pod: &PodObjects, origin: &str, key: &str, value: &[u8]) -> Result<Option<Secret>, ExitError> {
+    match (env_file::definition(key, value), pod.duplicates) {
+        (Err(why), Duplicates::Last) => Err(lost_definition(origin, why)),
+        (Err(_), _) | (_, Duplicates::First) => Ok(None),
+        (Ok(_), _) => Ok(Some(Secret(String::from_utf8_lossy(value).into_owned().into()))),
     }
 }
 

@@ -7,10 +7,13 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use references::line::{Line, Target};
+use references::place::{Holder, Outline, Place, Refusal};
 use references::text::{self, Piece, Position};
 use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
 
-use super::snapshot::{Destination, StartFiles, Text, object_of};
+use super::Plan;
+use super::snapshot::{Destination, StartFiles, Text, key_of, object_of};
 use crate::exit::{Cause, ExitError};
 use crate::variables::Get;
 use crate::vault::Secret;
@@ -41,6 +44,14 @@ enum Segment {
     Text(Secret),
     /// An index into the plan's entries.
     Part(usize),
+}
+
+/// A value that its place cannot hold.
+pub(crate) struct Unfit {
+    pub(crate) entry: usize,
+    pub(crate) line: usize,
+    pub(crate) place: Place,
+    pub(crate) refusal: Refusal,
 }
 
 impl Resolved {
@@ -118,25 +129,6 @@ impl Template {
         })
     }
 
-    /// Returns the entry and the line of each reference that is inside the single quotes of YAML.
-    pub(crate) fn parts_in_single_quotes(&self) -> Vec<(usize, usize)> {
-        let mut found = Vec::new();
-        let mut line = 1;
-        let mut is_inside = false;
-        for segment in &self.segments {
-            match segment {
-                Segment::Text(Secret(text)) if text.contains(['\'', '"', '\n']) => {
-                    line += text.matches('\n').count();
-                    is_inside = text::ends_in_single_quoted_yaml(text);
-                }
-                Segment::Part(number) if is_inside => found.push((*number, line)),
-                Segment::Text(_) | Segment::Part(_) => {}
-            }
-        }
-
-        found
-    }
-
     /// Whether both write the same text to the same place. `is_same_part` compares an entry of each plan.
     pub(super) fn is_same(&self, other: &Self, is_same_part: impl Fn(usize, usize) -> bool) -> bool {
         let is_same_segment = |pair: (&Segment, &Segment)| match pair {
@@ -149,12 +141,70 @@ impl Template {
             && self.segments.iter().zip(&other.segments).all(is_same_segment)
     }
 
-    /// The pieces of the content, in order. `part` returns the value of an entry.
-    pub(crate) fn pieces<'a>(&'a self, part: impl Fn(usize) -> Option<&'a [u8]>) -> Option<Vec<&'a [u8]>> {
-        let piece = |segment: &'a Segment| match segment {
-            Segment::Text(text) => Some(text.0.as_bytes()),
-            Segment::Part(number) => part(*number),
-        };
-        self.segments.iter().map(piece).collect()
+    /// Returns the text with a word in place of each reference.
+    pub(crate) fn own_text(&self) -> Zeroizing<String> {
+        let pieces = self.segments.iter().map(|segment| match segment {
+            Segment::Text(text) => text.0.as_str(),
+            Segment::Part(_) => "value",
+        });
+
+        pieces.collect::<String>().into()
+    }
+
+    /// Returns the text with its values, or a start of it that is longer than `bytes_max`. A text may repeat a large value
+    /// many times. `part` returns the value of an entry.
+    pub(crate) fn fill<'a>(
+        &self,
+        plan: &Plan,
+        part: impl Fn(usize) -> &'a [u8],
+        bytes_max: usize,
+    ) -> Result<Zeroizing<Vec<u8>>, Box<Unfit>> {
+        let mut places = self.places(plan).into_iter();
+        let mut content = Zeroizing::new(Vec::new());
+        let mut line = 1;
+        let mut skips_quote = false;
+
+        for segment in &self.segments {
+            match segment {
+                Segment::Text(Secret(text)) => {
+                    content.extend_from_slice(&text.as_bytes()[usize::from(std::mem::take(&mut skips_quote))..]);
+                    line += text.matches('\n').count();
+                }
+                Segment::Part(entry) => {
+                    let place = places.next().expect("each part has a place");
+                    let written = match place.write(part(*entry)) {
+                        Ok(written) => written,
+                        Err(refusal) => return Err(Box::new(Unfit { entry: *entry, line, place, refusal })),
+                    };
+
+                    skips_quote = written.replaces_quotes;
+                    if skips_quote {
+                        content.pop();
+                    }
+                    content.extend_from_slice(&written.bytes);
+                }
+            }
+
+            if content.len() > bytes_max {
+                break;
+            }
+        }
+
+        Ok(content)
+    }
+
+    fn places(&self, plan: &Plan) -> Vec<Place> {
+        let mut outline = Outline::default();
+        for segment in &self.segments {
+            match segment {
+                Segment::Text(text) => outline.push_text(&text.0),
+                Segment::Part(entry) => outline.push_reference(plan.entries[*entry].options.encoding),
+            }
+        }
+
+        outline.places(match &self.destination {
+            Destination::File { path, .. } => Holder::File { path, key: key_of(&self.origin) },
+            Destination::Variable { .. } => Holder::Variable,
+        })
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, general_purpose};
 use references::encode;
-use references::line::{Target, is_file_name};
+use references::line::is_file_name;
 use zeroize::Zeroizing;
 
 use super::format;
@@ -90,14 +90,8 @@ fn convert(entry: &Entry, key: &str, value: &[u8]) -> Result<Content, String> {
         return pkcs12::truststore(&content).map_err(|why| why.to_string());
     }
 
-    let is_in_file = matches!(entry.target, Target::Part { is_in_file: true, .. });
     match entry.options.encoding {
-        Some(encoding) => encoding.apply(&content).map_err(|why| why.to_string()),
-        None if is_in_file && content.iter().any(|byte| b"\n\r\"'\\".contains(byte)) => Err(
-            "the value has a line break, a quote or a backslash, which could change what the file means. After the \
-                 key, add encode=json (also for YAML), xml, properties, shell, mysql, url, base64 or none"
-                .to_owned(),
-        ),
+        Some(encoding) => encoding.apply(&content).map_err(|why| format!("{why}. Use encode=base64 or encode=url")),
         None => Ok(content),
     }
 }

@@ -14,15 +14,15 @@ pub(crate) fn file_name(container: &str) -> String {
     format!("{container}.env")
 }
 
-/// The error says what the value is or has.
+/// The error says what the value is or has, and names none of its characters.
 pub(crate) fn definition(name: &str, value: &[u8]) -> Result<Zeroizing<Vec<u8>>, &'static str> {
     let value = str::from_utf8(value).map_err(|_| "is not UTF-8 text")?;
     let definition = Zeroizing::new([name, "='", value, "'\n"].concat().into_bytes());
     match value {
         "" => Err("is empty, which the kubelet treats as missing"),
-        _ if value.contains('\'') => Err("contains a single quote, which the kubelet cannot read"),
-        _ if value.contains('\0') => Err("contains NUL, which no variable can hold"),
-        _ if value.contains("\r\n") => Err("has a carriage return at the end of a line, which the kubelet would drop"),
+        _ if value.contains(['\'', '\0']) || value.contains("\r\n") => {
+            Err("has a character that the kubelet cannot put into a variable (docs/references.md lists them)")
+        }
         _ if name.len() + 1 + value.len() > VARIABLE_BYTES_MAX => {
             Err("has 128 KiB or more, which Linux does not allow")
         }
@@ -56,9 +56,9 @@ mod tests {
     fn value_that_the_kubelet_misreads_is_refused() {
         for (value, why) in [
             (&b""[..], "empty"),
-            (b"x'\nADMIN='true", "single quote"),
-            (b"a\0b", "NUL"),
-            (b"a\r\nb", "carriage return"),
+            (b"x'\nADMIN='true", "a character"),
+            (b"a\0b", "a character"),
+            (b"a\r\nb", "a character"),
             (b"\xff", "UTF-8"),
         ] {
             assert!(definition("A", value).err().unwrap().contains(why), "{why}");

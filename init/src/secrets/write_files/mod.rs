@@ -7,12 +7,10 @@ mod generations;
 mod links;
 mod nofollow;
 mod places;
-mod refused_value;
 pub(super) mod render;
 mod volumes;
 
 pub(crate) use self::convert::decode;
 pub(crate) use self::generations::read_current_file;
-pub(crate) use self::refused_value::refused_value;
 pub(crate) use self::render::entry_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Unchanged, Volumes};

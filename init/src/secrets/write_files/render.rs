@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use references::encode;
 use references::encoding::Encoding;
 use references::line::{Format, MODE, Target};
+use references::place::{Place, Refusal};
+use references::{encode, expansion};
 
 use super::convert::{Content, comparable, contents};
 use super::env_file;
@@ -35,15 +36,15 @@ pub(crate) struct Trees {
 }
 
 /// Collects the files, and counts their bytes.
-#[derive(Default)]
-struct Output {
+struct Output<'a> {
+    plan: &'a Plan,
     trees: Trees,
     definitions: BTreeMap<String, Vec<Content>>,
     bytes: usize,
 }
 
 pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees) -> Result<Trees, ExitError> {
-    let mut output = Output::default();
+    let mut output = Output::new(plan);
     for entry in &plan.entries {
         let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
         let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
@@ -53,7 +54,7 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
             },
         };
-        added.map_err(|why| ExitError::new(Cause::Secret, entry_error(plan, entry, &why)))?;
+        added.map_err(|why| of_entry(entry, entry_error(plan, entry, &why)))?;
     }
 
     if let Some(resolved) = &plan.resolved {
@@ -69,12 +70,12 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
 }
 
 /// Whether [`render`] would leave the content of this entry as it is.
-pub(super) fn is_rendered(entry: &Entry, values: &Values, current: &Trees) -> bool {
+pub(super) fn is_rendered(plan: &Plan, entry: &Entry, values: &Values, current: &Trees) -> bool {
     if only_counted_down(entry, values, current) {
         return true;
     }
 
-    let (Some(old), Ok(mut new)) = (current.parts(entry), contents(entry, values)) else { return false };
+    let (Some(old), Ok(mut new)) = (current.parts(entry), placed_contents(plan, entry, values)) else { return false };
     if old.len() != new.len() {
         return false;
     }
@@ -93,14 +94,39 @@ pub(super) fn is_rendered(entry: &Entry, values: &Values, current: &Trees) -> bo
 pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
     let error = |entry: &Entry| {
         let (_, values) = answers.iter().find(|(source, _)| *source == entry.source)?;
-        Output::default().add_new(entry, values, &Trees::default()).err().map(|why| entry_error(plan, entry, &why))
+        Output::new(plan).add_new(entry, values, &Trees::default()).err().map(|why| entry_error(plan, entry, &why))
     };
     plan.entries.iter().filter_map(error).collect()
 }
 
 fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
-    let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
-    format!("Cannot write {} from {}{key}: {why}.", plan.describe_target(entry), plan.sources[entry.source])
+    format!("Cannot write {} from {}: {why}.", plan.describe_target(entry), plan.reference(entry))
+}
+
+fn of_entry(entry: &Entry, what: String) -> ExitError {
+    ExitError::new(Cause::Secret, what).about_key(entry.key.as_ref().map(|key| encode(key).to_string()))
+}
+
+/// The kubelet puts a part of a variable into its text, so the part must have the form for its place.
+fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result<Vec<(&'a str, Content)>, String> {
+    let mut all = contents(entry, values)?;
+    let Some(place) = plan.variable_places.of_part(&entry.target) else { return Ok(all) };
+
+    for (_, content) in &mut all {
+        *content = match place.write(content) {
+            Ok(written) if !written.replaces_quotes => written.bytes.into_owned().into(),
+            Ok(_) => return Err(refused(plan, entry, place, &Refusal::Format)),
+            Err(refusal) => return Err(refused(plan, entry, place, &refusal)),
+        };
+    }
+
+    Ok(all)
+}
+
+fn refused(plan: &Plan, entry: &Entry, place: &Place, refusal: &Refusal) -> String {
+    let decode = if entry.options.is_base64 { " decode=base64" } else { "" };
+
+    format!("{refusal}. {}", place.remedy(refusal, &(plan.reference(entry) + decode)))
 }
 
 /// Whether the files have the whole secret, with an older countdown.
@@ -156,10 +182,14 @@ impl Trees {
     }
 }
 
-impl Output {
+impl<'a> Output<'a> {
+    fn new(plan: &'a Plan) -> Self {
+        Self { plan, trees: Trees::default(), definitions: BTreeMap::new(), bytes: 0 }
+    }
+
     fn add_new(&mut self, entry: &Entry, values: &Values, current: &Trees) -> Result<(), String> {
         let stores = entry.options.is_pkcs12().then(|| current.parts(entry)).flatten().unwrap_or_default();
-        for (key, new) in contents(entry, values)? {
+        for (key, new) in placed_contents(self.plan, entry, values)? {
             let is_same = |old: &[u8]| comparable(entry, old) == comparable(entry, &new);
             let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
             self.add(entry, key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
@@ -214,12 +244,7 @@ impl Output {
             self.definitions.entry(env_file::file_name(container)).or_default();
         }
 
-        for template in templates {
-            self.add_template(template)
-                .map_err(|why| ExitError::new(Cause::Secret, format!("Cannot resolve {}: {why}.", template.origin)))?;
-        }
-
-        Ok(())
+        templates.into_iter().try_for_each(|template| self.add_template(template))
     }
 
     /// Keeps the saved edits, and returns the templates of each edited volume.
@@ -235,27 +260,55 @@ impl Output {
         Ok(edited)
     }
 
-    fn add_template(&mut self, template: &Template) -> Result<(), String> {
-        let part = |number| self.trees.env.get(&part_name(number)).map(|file| file.content.as_slice());
-        let pieces = template.pieces(part).ok_or(DAMAGED)?;
-        // Before they are joined, because a text may repeat a large value many times.
-        let bytes = pieces.iter().map(|piece| piece.len()).sum();
-        self.bytes = within_limit(self.bytes, bytes)?;
+    fn add_template(&mut self, template: &Template) -> Result<(), ExitError> {
+        let plan = self.plan;
+        let unresolved = |why: &str| format!("Cannot resolve {}: {why}.", template.origin);
+        let failed = |why: String| ExitError::new(Cause::Secret, unresolved(&why));
 
-        let content: Content = pieces.concat().into();
+        if template.parts().any(|number| !self.trees.env.contains_key(&part_name(number))) {
+            return Err(failed(DAMAGED.to_owned()));
+        }
+        let part = |number| self.trees.env[&part_name(number)].content.as_slice();
+
+        let content = template.fill(plan, part, TOTAL_BYTES_MAX - self.bytes).map_err(|unfit| {
+            let entry = &plan.entries[unfit.entry];
+            let why = refused(plan, entry, &unfit.place, &unfit.refusal);
+            let place = format!("{}, line {}", template.origin, unfit.line);
+            of_entry(entry, format!("Cannot write the value in {place} from {}: {why}.", plan.reference(entry)))
+        })?;
+
+        // If no variable can hold the text, this is its likely cause.
+        let is_refused = |number: &usize| env_file::definition("", part(*number)).is_err();
+        let cause = template.volume().is_none().then(|| template.parts().find(is_refused).or(template.parts().next()));
+        self.count(content.len()).map_err(failed)?;
+
         match &template.destination {
             Destination::File { volume, path, mode } => {
                 self.trees.copies[*volume].insert(path.clone(), File { mode: *mode, content });
                 Ok(())
             }
             Destination::Variable { container, key } => {
-                check_own_text(template, key)?;
-                self.define(container, key, &content)
+                check_own_text(template, key).map_err(failed)?;
+                self.define(container, key, &content).map_err(|why| match cause.flatten() {
+                    Some(number) => {
+                        let entry = &plan.entries[number];
+                        let what = format!("Cannot write {} from {}: {why}.", template.origin, plan.reference(entry));
+                        of_entry(entry, what)
+                    }
+                    None => failed(why),
+                })
             }
         }
     }
 
     fn define(&mut self, container: &str, name: &str, value: &[u8]) -> Result<(), String> {
+        if let Some(url) = self.plan.variable_places.changed_url(container, name, value) {
+            return Err(format!(
+                "the kubelet puts the value into a URL, which it would change. {}",
+                expansion::remedy(url)
+            ));
+        }
+
         let definition =
             env_file::definition(name, value).map_err(|why| format!("the value {why}. {}", remedy(name, value)))?;
         self.count(definition.len() - value.len())?;
@@ -285,9 +338,7 @@ fn remedy(name: &str, value: &[u8]) -> String {
 
 /// No value in Vault can help if no variable can hold the text around the references.
 fn check_own_text(template: &Template, name: &str) -> Result<(), String> {
-    let text: Content = template.pieces(|_| Some(b"value")).unwrap_or_default().concat().into();
-
-    match env_file::definition(name, &text) {
+    match env_file::definition(name, template.own_text().as_bytes()) {
         Ok(_) => Ok(()),
         Err(why) => Err(format!("the text around its references {why}. Change that text, or mount the key as a file")),
     }

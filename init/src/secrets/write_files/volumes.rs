@@ -9,14 +9,13 @@ use std::sync::Arc;
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use references::line::Target;
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
-use wire::warning::Warning;
 use zeroize::Zeroizing;
 
 use super::convert::comparable;
 use super::env_file;
 use super::generations::Generations;
 use super::places;
-use super::render::{Trees, current_templates, edit_name, is_rendered, part_name, render};
+use super::render::{Trees, edit_name, is_rendered, part_name, render};
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::log;
@@ -27,7 +26,6 @@ use crate::secrets::plan::template::{Resolved, Template};
 use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::tree::{File, Tree};
-use crate::secrets::wrong_values;
 
 /// A volume is `None` if the plan has nothing for it.
 pub(crate) struct Volumes {
@@ -124,15 +122,6 @@ impl Volumes {
         self.replace(&current, &render(&self.plan, &[], &edited)?)
     }
 
-    /// Returns the places in resolved texts at which the application may read a changed value.
-    pub(crate) fn text_warnings(&self) -> Vec<(Warning, String)> {
-        let Some(resolved) = &self.plan.resolved else { return Vec::new() };
-        let current = self.read().unwrap_or_default();
-        let edits = current.edits(resolved).unwrap_or_default();
-        let value_of = |entry: &Entry| Some(current.parts(entry)?.first()?.1);
-        wrong_values::in_texts(&self.plan, &current_templates(resolved, &edits), value_of)
-    }
-
     fn replace(&self, current: &Trees, new: &Trees) -> Result<bool, ExitError> {
         let mut changed = Vec::new();
         for ((directory, current), new) in self.directories().zip(self.trees(current)).zip(self.trees(new)) {
@@ -169,7 +158,7 @@ impl Volumes {
     /// Reads only the files of this source. Returns `None` if one of them differs, or cannot be read.
     pub(crate) fn unchanged(&self, source: usize, values: &Values) -> Option<Unchanged> {
         let current = self.read_source(source).ok()?;
-        if !self.entries_of(source).all(|entry| is_rendered(entry, values, &current)) {
+        if !self.entries_of(source).all(|entry| is_rendered(&self.plan, entry, values, &current)) {
             return None;
         }
 

@@ -16,7 +16,7 @@ use hyper::rt::{Read, Write};
 use parking_lot::Mutex;
 use secrecy::ExposeSecret;
 use tokio::time::timeout;
-use wire::answer::{TokenFault, UNRESOLVED_CHARS_MAX, UNRESOLVED_HEADER, parse_remedy};
+use wire::answer::{TokenFault, parse_remedy};
 use wire::limits;
 use wire::proof::{PROOF_PATH, TOKEN_BYTES_MAX};
 use zeroize::Zeroizing;
@@ -178,13 +178,7 @@ fn answer(status: u16, headers: &HeaderMap, body: &[u8], token: &str) -> Answer 
 
     let named = wire::parse_attempt(&body).map(AttemptId::from);
     let token_used = TokenFault::parse(&body) == Some(TokenFault::Used);
-    let mut answer = Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs));
-    if let Answer::Accepted { unresolved, .. } = &mut answer {
-        let warning = headers.get(UNRESOLVED_HEADER).and_then(|value| value.to_str().ok());
-        *unresolved = warning.map(|text| shown(text, UNRESOLVED_CHARS_MAX));
-    }
-
-    answer
+    Answer::complete(status, &text, named, token_used, retry_after.map(Duration::from_secs))
 }
 
 /// Why there is no complete answer. No cause contains a byte of the push.

@@ -135,20 +135,9 @@ async fn the_push_extends_the_go_versions_push() {
     let go_fields = r#"{"token":"hvs.EXAMPLE","creationTime":"2026-11-23T13:57:34.233297Z","ttl":60,"vaultAddr":"http://vault:8200","vaultCAs":null"#;
     let added_fields = r#","attempt":"a1","podName":"web-0","podNamespace":"apps","podUID":"uid-1"}"#;
     assert_eq!(body, format!("{go_fields}{added_fields}"));
-    assert_eq!(answer, Answer::Accepted { named: Some(AttemptId::from("a1")), unresolved: None });
+    assert_eq!(answer, Answer::Accepted { named: Some(AttemptId::from("a1")) });
 }
 
-#[tokio::test]
-async fn a_warning_about_references_is_shortened() {
-    let warning = format!("a hvs.EXAMPLE {}", "x".repeat(2_000));
-    let response = format!("HTTP/1.1 200 OK\r\nUnresolved-Reference: {warning}\r\nContent-Length: 0\r\n\r\n");
-    let (Answer::Accepted { unresolved: Some(shown), .. }, _) = exchange(response, false).await else {
-        panic!("the warning is lost");
-    };
-    assert!(shown.starts_with("a [token] x") && shown.len() == wire::answer::UNRESOLVED_CHARS_MAX, "{shown}");
-}
-
-// Vault's address may have a host that its certificate lacks.
 #[tokio::test]
 async fn the_push_has_the_configured_server_name() {
     let mut pushed = request();
@@ -178,7 +167,7 @@ async fn every_answer_has_its_meaning() {
     let empty = |status: &str| format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n").into_bytes();
     let cause = |text: &str| Problem::from(format!("it answered {text}"));
     let complete = [
-        (empty("200 OK"), false, Answer::Accepted { named: None, unresolved: None }),
+        (empty("200 OK"), false, Answer::Accepted { named: None }),
         (empty("409 Conflict"), true, Answer::Busy(cause("409"))),
         (
             of("HTTP/1.1 410 Gone\r\nContent-Length: 9\r\n\r\nattempt=x"),

@@ -55,11 +55,7 @@ pub(super) async fn by_answer(
     };
 
     let (announcement, end) = match answer {
-        Answer::Accepted { unresolved, .. } => {
-            if let Some(warning) = unresolved {
-                ctx.announce(pod, Announcement::ReferenceNotResolved(warning.clone()));
-            }
-
+        Answer::Accepted { .. } => {
             ctx.ports.metrics.delivered(waited);
             let binding = progress.binding.as_deref();
             tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");

@@ -42,7 +42,7 @@ fn former_leader_leaves_later_claims_alone() {
 #[test]
 fn each_status_has_its_meaning() {
     let cause = |status: u16| Problem::from(format!("it answered {status}"));
-    assert_eq!(answered(200, None), Answer::Accepted { named: None, unresolved: None });
+    assert_eq!(answered(200, None), Answer::Accepted { named: None });
     assert_eq!(answered(409, None), Answer::Busy(cause(409)));
     assert_eq!(answered(410, None), Answer::DoneEarlier { named: None, cause: cause(410) });
     assert_eq!(answered(421, None), Answer::WrongPod(cause(421)));

@@ -6,24 +6,90 @@ const REFERENCE: &[u8] = b"vault:kv/a#k";
 const VARIABLE: &str = "container app\nenv A\nsecret/a required key 0 k";
 const ENV_FROM: &str = "container app\nsecret/a required envFrom P_";
 
-/// The warning, or the message of the refusal.
-fn checked(mode: &str, description: &str, contents: Contents<'_>) -> Result<Option<String>, String> {
-    let variables = [("UNRESOLVED_REFERENCES", mode), ("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/named")];
-    read(&Mounted::new(contents).get(&variables), Command::Init).map(|wanted| wanted.unresolved).map_err(|e| e.what)
+/// The message of the refusal.
+fn checked(description: &str, contents: Contents<'_>) -> Result<(), String> {
+    checked_with(&[], description, contents)
 }
 
+fn checked_with(more: &[(&str, &str)], description: &str, contents: Contents<'_>) -> Result<(), String> {
+    let variables = [more, &[("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/named")]].concat();
+
+    read(&Mounted::new(contents).get(&variables), Command::Init).map(drop).map_err(|e| e.what)
+}
+
+const IGNORE: (&str, &str) = ("UNRESOLVED_REFERENCES", "ignore");
+
 #[test]
-fn mode_chooses_between_refusal_and_warning() {
-    let result = |mode| checked(mode, MOUNTED, &[("secret/a/k", b"CANARY\n${vault:kv/a#k}")]);
-    let message = result("refuse").unwrap_err();
+fn reference_as_text_is_refused_unless_ignored() {
+    let contents: Contents<'_> = &[("secret/a/k", b"CANARY\n${vault:kv/a#k}")];
 
     let expected = "The pod reads a vault: reference as text, from secret/a, key k, line 2. Add the annotation \
                     `pod.boostport.com/vault-resolve: secret/named,secret/a`. If the application resolves references \
                     itself, add the annotation pod.boostport.com/vault-unresolved-references: ignore.";
-    assert_eq!(message, expected);
-    assert_eq!(result("warn"), Ok(Some(message)));
-    assert_eq!(result("ignore"), Ok(None));
-    assert!(result("yes").unwrap_err().starts_with("Invalid UNRESOLVED_REFERENCES"));
+    assert_eq!(checked(MOUNTED, contents).unwrap_err(), expected);
+    assert_eq!(checked_with(&[IGNORE], MOUNTED, contents), Ok(()));
+}
+
+#[test]
+fn reference_without_a_key_is_refused() {
+    for (object, value) in [("a", "vault:kv/a"), ("a", "b=${vault:kv/a}"), ("named", "b=${vault:~/a encode=json}")] {
+        let (path, description) =
+            (format!("secret/{object}/k"), MOUNTED.replace("secret/a", &format!("secret/{object}")));
+        let contents = [(path.as_str(), value.as_bytes())];
+
+        assert!(checked(&description, &contents).unwrap_err().contains("#KEY"), "{value}");
+        assert_eq!(checked_with(&[IGNORE], &description, &contents), Ok(()));
+    }
+}
+
+#[test]
+fn text_of_the_pod_with_a_reference_is_refused() {
+    for (text, expected) in [
+        ("app variable A\nCANARY:vault:kv/a#k@db", "the variable app/A. Inside a text, write it as ${vault:PATH#KEY}"),
+        ("app variable A\nCANARY ${vault:kv/a}", "the variable app/A. It has no key"),
+        ("app variable A\nCANARY://:%24%7Bvault%3Akv%2Fa%23k%7D@b", "encode=url"),
+        ("app argument\n--CANARY=${vault:kv/a#k}", "an argument of the container app. Give a variable"),
+        ("app argument\nvault:~/a#k", "write $(NAME) in the argument"),
+    ] {
+        let error = checked_with(&[("POD_TEXT_0", "app argument\na"), ("POD_TEXT_1", text)], "", &[]).unwrap_err();
+
+        assert!(error.contains(expected) && !error.contains("CANARY"), "{error}");
+        assert_eq!(checked_with(&[IGNORE, ("POD_TEXT_0", text)], "", &[]), Ok(()));
+    }
+}
+
+#[test]
+fn text_of_other_programs_stays() {
+    for text in [
+        "${vault:kv/a:k}",
+        "$${vault:kv/a#k}",
+        "http://vault:8200/ui/#login",
+        "--image=hashicorp/vault:1.19",
+        "vault:v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4",
+        "vault::kv/a#k",
+    ] {
+        assert_eq!(checked_with(&[("POD_TEXT_0", &format!("app argument\n{text}"))], "", &[]), Ok(()), "{text}");
+    }
+}
+
+#[test]
+fn key_of_another_certificate_is_refused() {
+    let files = |name| format!("a=pki/issue/a?common_name=a#certificate\nb=pki/issue/a?common_name={name}#private_key");
+
+    assert!(checked_with(&[("SECRET_FILES", &files("b"))], "", &[]).unwrap_err().contains("differ in common_name"));
+    assert_eq!(checked_with(&[("SECRET_FILES", &files("a"))], "", &[]), Ok(()));
+}
+
+#[test]
+fn line_must_not_hide_another_reference() {
+    let with = |line, value: &[u8]| {
+        let variables = [("SECRET_ENV", line), ("ADDED_VARIABLES", "app/P_k"), ("SECRET_STORE", "kv")];
+        checked_with(&variables, &format!("{ENV_FROM}\nenv P_k"), &[("secret/a/k", value)])
+    };
+
+    assert!(with("app/P_k=kv/old#k", REFERENCE).unwrap_err().contains("hides another reference in secret/a, key k"));
+    assert_eq!(with("app/P_k=~/a#k", REFERENCE), Ok(()));
+    assert_eq!(with("app/P_k=kv/old#k", b"default of a chart"), Ok(()));
 }
 
 #[test]
@@ -31,7 +97,7 @@ fn reference_is_found_however_it_is_saved() {
     let utf16: Vec<u8> = "\u{feff}vault:kv/a#k\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     for value in [REFERENCE, b"\"vault:kv/a#k\"\r\n", b"\xe9=${vault:kv/a#k}", b"password: vault:kv/a#k", &utf16] {
         for description in [MOUNTED, VARIABLE, ENV_FROM] {
-            assert!(checked("refuse", description, &[("secret/a/k", value)]).is_err(), "{description}: {value:?}");
+            assert!(checked(description, &[("secret/a/k", value)]).is_err(), "{description}: {value:?}");
         }
     }
 }
@@ -39,9 +105,9 @@ fn reference_is_found_however_it_is_saved() {
 #[test]
 fn only_a_well_formed_reference_counts() {
     let values: [&[u8]; 6] =
-        [b"vault:kv/a", b"vault::kv/a#k", b"$${vault:kv/a#k}", b"${vault:kv/a:k}", b"${vault:", b"\xff\0vault"];
+        [b"vault:8200/v1", b"vault::kv/a#k", b"$${vault:kv/a#k}", b"${vault:kv/a:k}", b"${vault:", b"\xff\0vault"];
     for value in values {
-        assert_eq!(checked("refuse", MOUNTED, &[("secret/a/k", value)]), Ok(None), "{value:?}");
+        assert_eq!(checked(MOUNTED, &[("secret/a/k", value)]), Ok(()), "{value:?}");
     }
 }
 
@@ -61,44 +127,39 @@ fn key_that_reaches_no_container_is_ignored() {
         "container app\nsecret/a required envFrom P_\nenv P_k",
         "container app\nsecret/a required envFrom\nsecret/b required envFrom",
     ] {
-        assert_eq!(checked("refuse", description, &contents), Ok(None), "{description}");
+        assert_eq!(checked(description, &contents), Ok(()), "{description}");
     }
 }
 
 #[test]
 fn missing_optional_key_overrides_nothing() {
     let description = "container app\nenv A\nenv A\nsecret/a required key 0 k\nsecret/a optional key 1 missing";
-    assert!(checked("refuse", description, &[("secret/a/k", REFERENCE)]).is_err());
+    assert!(checked(description, &[("secret/a/k", REFERENCE)]).is_err());
 }
 
 #[test]
-fn env_from_gets_the_line_for_the_annotation() {
-    let contents: Contents<'_> =
-        &[("secret/a/k", b"vault:kv/a#k CANARY encode=url"), ("secret/a/u", b"CANARY${vault:kv/a#k}")];
-    let message = checked("refuse", ENV_FROM, contents).unwrap_err();
-    let lines = "vault-secret-env the line `app/P_k=kv/a#k encode=url`; `app/P_u=TEXT${vault:PATH#KEY}TEXT`.";
-    assert!(message.contains(lines) && !message.contains("CANARY") && !message.contains("vault-resolve"), "{message}");
+fn env_from_gets_an_optional_variable() {
+    let message = checked(ENV_FROM, &[("secret/a/k", b"CANARY${vault:kv/a#k}")]).unwrap_err();
+
+    let variable = "`app: {name: P_k, valueFrom: {secretKeyRef: {name: a, key: k, optional: true}}}`";
+    assert!(message.contains(variable) && message.contains("secret/named,secret/a"), "{message}");
+    assert!(!message.contains("CANARY"), "{message}");
 }
 
 #[test]
-fn env_from_gets_all_its_lines() {
+fn env_from_gets_all_its_variables() {
     let names: Vec<String> = (0..40).map(|n| format!("secret/a/{n}")).collect();
     let contents: Vec<(&str, &[u8])> = names.iter().map(|name| (name.as_str(), REFERENCE)).collect();
-    assert_eq!(checked("refuse", ENV_FROM, &contents[..5]).unwrap_err().matches("=kv/a#k`").count(), 5);
-    assert!(checked("refuse", ENV_FROM, &contents).unwrap_err().contains("the 40 lines in the log"));
+    assert_eq!(checked(ENV_FROM, &contents[..4]).unwrap_err().matches("secretKeyRef").count(), 4);
+    assert!(checked(ENV_FROM, &contents).unwrap_err().contains("the 40 variables in the log"));
 }
 
 #[test]
 fn url_encoded_reference_counts() {
-    assert!(checked("refuse", VARIABLE, &[("secret/a/k", b"r://:%24%7Bvault%3Akv%2Fa%23k%7D@b")]).is_err());
-    let variables = [("UNRESOLVED_REFERENCES", "refuse"), ("ENCODED_VARIABLES", "app/URL")];
-    let error = read(&Mounted::new(&[]).get(&variables), Command::Init).err().unwrap();
-    assert!(error.what.contains("the variable app/URL") && error.what.contains("encode=url"), "{}", error.what);
+    assert!(checked(VARIABLE, &[("secret/a/k", b"r://:%24%7Bvault%3Akv%2Fa%23k%7D@b")]).is_err());
 }
 
 #[test]
-fn check_that_only_warns_never_fails() {
-    let variables = [("UNRESOLVED_REFERENCES", "warn"), ("POD_OBJECTS", "secret/../a required envFrom")];
-    assert!(read(&Mounted::new(&[]).get(&variables), Command::Init).is_ok());
-    assert!(checked("refuse", "secret/../a required envFrom", &[]).unwrap_err().starts_with("Invalid POD_OBJECTS"));
+fn invalid_description_is_refused() {
+    assert!(checked("secret/../a required envFrom", &[]).unwrap_err().starts_with("Invalid POD_OBJECTS"));
 }

@@ -12,7 +12,7 @@ pub(crate) fn plan(files: &str, env: &str) -> Result<Plan, String> {
         assert_eq!(failure.cause, Cause::Configuration);
         failure.what
     });
-    plan?.plan.ok_or_else(|| "no references".to_owned())
+    plan?.ok_or_else(|| "no references".to_owned())
 }
 
 fn error(files: &str, env: &str) -> String {
@@ -86,7 +86,9 @@ fn malformed_file_line_is_refused() {
         ("a=kv/a format=json decode=base64", "whole secret into one file"),
         ("a=kv/a format=env encode=none", "whole secret into one file"),
         ("a=kv/a format=yaml", "format=json, env, export, properties, tls or pkcs12"),
-        ("a=kv/a#x encode=yaml", "encode=url, json, xml"),
+        ("a=kv/a#x encode=hcl", "encode=url, json, yaml"),
+        ("\"a\"=kv/a#x", "has a quote"),
+        ("'a=kv/a#x'", "has a quote"),
         ("a=kv/a#x encode=url encode=json", "repeated"),
         ("a/=kv/a#x", "all keys"),
     ] {
@@ -136,8 +138,12 @@ fn malformed_variable_line_is_refused() {
 }
 
 #[test]
-fn references_are_limited() {
-    let files: String = (0..REFERENCES_MAX).map(|n| format!("{n}=kv/a#x\n")).collect();
-    assert!(plan(&files, "").is_ok());
-    assert!(error(&files, "app/A=kv/a#x").contains("more than 256 references"));
+fn only_distinct_references_are_limited() {
+    let distinct: String = (0..REFERENCES_MAX).map(|n| format!("{n}=kv/a#{n}\n")).collect();
+    assert!(plan(&distinct, "app/A=kv/a#0").is_ok());
+    assert!(error(&distinct, "app/A=kv/a#x").contains("more than 256 distinct references"));
+
+    let same = |count| (0..count).map(|n| format!("{n}=kv/a#x\n")).collect::<String>();
+    assert!(plan(&same(FILES_MAX), "app/A=kv/a#x").is_ok());
+    assert!(error(&same(FILES_MAX + 1), "").contains("more than 1024 files"));
 }

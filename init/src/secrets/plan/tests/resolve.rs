@@ -22,7 +22,7 @@ fn resolved_with(
     value: &str,
 ) -> Result<Trees, String> {
     let variables = [("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/a"), variable];
-    let plan = read(&Mounted::new(contents).get(&variables), Command::Init).map_err(|e| e.what)?.plan.unwrap();
+    let plan = read(&Mounted::new(contents).get(&variables), Command::Init).map_err(|e| e.what)?.unwrap();
     let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
     let answers: Vec<_> = (0..plan.sources.len()).map(|source| (source, &values)).collect();
     render(&plan, &answers, &Trees::default()).map_err(|failure| failure.what)
@@ -30,8 +30,12 @@ fn resolved_with(
 
 /// The copy of a file with this text.
 fn file(text: &str, value: &str) -> Result<String, String> {
-    let trees = resolved(MOUNTED, &[("secret/a/f", text.as_bytes())], value)?;
-    Ok(String::from_utf8(trees.copies[0]["f"].content.to_vec()).unwrap())
+    named_file("f", text, value)
+}
+
+fn named_file(name: &str, text: &str, value: &str) -> Result<String, String> {
+    let trees = resolved(MOUNTED, &[(&format!("secret/a/{name}"), text.as_bytes())], value)?;
+    Ok(String::from_utf8(trees.copies[0][name].content.to_vec()).unwrap())
 }
 
 fn shown(tree: &Tree) -> Vec<String> {
@@ -63,7 +67,7 @@ fn fs_group_can_read_the_copy() {
 }
 
 #[test]
-fn only_a_variable_with_a_reference_is_written() {
+fn plain_value_that_no_file_holds_is_left_out() {
     let description = "container app\nenv A\nenv B\nenv C\nenv D\nsecret/a required key 0 quote\n\
                        secret/a optional key 1 missing\nsecret/a required key 2 url\nsecret/a required key 3 escape\n\
                        container other\nenv A\nsecret/a required key 0 quote";
@@ -129,6 +133,7 @@ fn variable_survives_a_webhook_that_merges_by_name() {
     };
 
     assert_eq!(with("first,last", b"").unwrap(), "VAULT_KEY_1='v'\n");
+    assert_eq!(with("first,last", b"shop").unwrap(), "VAULT_KEY_0='shop'\nVAULT_KEY_1='v'\n");
     assert_eq!(with("$(DUPLICATE_VARIABLES),last", b"shop").unwrap(), "VAULT_KEY_0='shop'\nVAULT_KEY_1='v'\n");
     assert!(with("$(DUPLICATE_VARIABLES),last", b"").unwrap_err().contains("key user, as Kyverno's"));
     assert!(with("first", b"shop").unwrap_err().contains("would arrive as text"));
@@ -136,11 +141,55 @@ fn variable_survives_a_webhook_that_merges_by_name() {
 
 #[test]
 fn special_character_in_a_file_needs_an_encoding() {
-    for value in ["CANARY\n", "CANARY\r", "CANARY\"", "CANARY'", "CANARY\\"] {
+    let expected = "Cannot write the value in secret/a, key f, line 2 from kv/a#k: the format of this place is unknown, \
+                    and a common one would change the value. Name the format, as in ${vault:kv/a#k encode=shell}.";
+
+    for value in ["CANARY\n", "CANARY\"", "CANARY'", "CANARY\\", "CANARY$Xy9z", "#CANARY"] {
         let error = file("a\nb=${vault:kv/a#k}", value).unwrap_err();
-        let expected = "Cannot write the value in secret/a, key f, line 2 from kv/a#k: the value has a line break";
-        assert!(error.starts_with(expected) && error.contains("encode=json") && !error.contains("CANARY"), "{error}");
+        assert!(error.starts_with(expected) && !error.contains("CANARY"), "{error}");
     }
+}
+
+#[test]
+fn one_reference_gets_the_form_of_each_place() {
+    let text = "a: \"R\"\nb: 'R'\nc: R\nd: \"p://u:R@h\"\n".replace('R', "${vault:kv/a#k encode=json}");
+
+    let expected = "a: \"/\\\"\"\nb: '/\"'\nc: \"/\\\"\"\nd: \"p://u:%2F%22@h\"\n";
+    assert_eq!(named_file("f.yaml", &text, "/\"").unwrap(), expected);
+    assert_eq!(named_file("f.yaml", "a: '${vault:kv/a#k}' # b", "\n").unwrap(), "a: \"\\n\" # b");
+}
+
+/// The file of variables, for a container with the variable P and this text.
+fn with_text(text: &str, options: &str, value: &str) -> Result<String, String> {
+    let lines = format!("app/{}=kv/a#k{options}", if text.contains("$(P)") { "P" } else { "VAULT_REFERENCE_0_1" });
+    let text = format!("app variable URL\n{text}");
+    let variables = [("SECRET_ENV", lines.as_str()), ("POD_TEXT_0", &text)];
+
+    let plan = read(&Mounted::new(&[]).get(&variables), Command::Init).map_err(|e| e.what)?.unwrap();
+    let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
+    let trees = render(&plan, &[(0, &values)], &Trees::default()).map_err(|failure| failure.what)?;
+    Ok(String::from_utf8(trees.env["app.env"].content.to_vec()).unwrap())
+}
+
+#[test]
+fn part_of_a_variable_gets_the_form_of_its_place() {
+    let url = with_text("postgres://$(USER):$(VAULT_REFERENCE_0_1)@db/shop", "", "k3/Xy+9z=");
+    assert_eq!(url.unwrap(), "VAULT_REFERENCE_0_1='k3%2FXy%2B9z%3D'\n");
+
+    let error = with_text("Server=a;Password=$(VAULT_REFERENCE_0_1)", "", "CANARY;").unwrap_err();
+    assert!(error.contains("${vault:kv/a#k encode=none}") && !error.contains("CANARY"), "{error}");
+}
+
+#[test]
+fn variable_must_not_change_a_url_that_uses_it() {
+    let with = |options, value| with_text("postgres://app:$(P)@db/shop", options, value);
+    assert!(with("", "k3/Xy").unwrap_err().contains("In place of $(P) in the variable app/URL"));
+    assert!(with("", "k3$Xy").is_ok() && with(" encode=url", "k3/Xy").is_ok() && with(" encode=none", "k3/Xy").is_ok());
+
+    let description = "container app\nenv P\nsecret/a required key 0 k";
+    let argument = ("POD_TEXT_0", "app argument\n--url=redis://:$(P)@db");
+    let error = resolved_with(argument, description, &[("secret/a/k", b"vault:kv/a#k")], "k3/Xy").err().unwrap();
+    assert!(error.contains("from kv/a#k") && error.contains("an argument of the container app"), "{error}");
 }
 
 #[test]
@@ -161,7 +210,11 @@ fn error_names_object_key_and_line_but_no_text() {
 fn reference_that_cannot_be_resolved_is_refused() {
     for (description, value, expected) in [
         (MOUNTED, &b"\n\xe9=${vault:kv/a#k}"[..], "secret/a, key k, line 2: the value is not UTF-8"),
-        ("container app\nsecret/a required envFrom", b"vault:kv/a#k", "the line `app/k=kv/a#k`"),
+        (
+            "container app\nsecret/a required envFrom",
+            b"vault:kv/a#k",
+            "secretKeyRef: {name: a, key: k, optional: true}",
+        ),
         ("container app\nenv A\nsecret/a required key 0 other", b"", "There is no secret/a, key other"),
         ("container app\nenv A\nsecret/a required key 0 k", b"'${vault:kv/a#k}", "key k: the text around its"),
     ] {

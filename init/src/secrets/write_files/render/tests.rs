@@ -67,7 +67,7 @@ fn error_names_the_reference_and_no_value() {
         ("a=kv/a#k#3", "", "For a version, write PATH?version=3#KEY"),
         ("a/=kv/a", "", r#"the directory a/ from kv/a: the key "../x" is not a valid file name"#),
         ("a=kv/a#a%20b decode=base64", "", "the file a from kv/a#a%20b: the value is not base64"),
-        ("", "app/A=kv/a#a%20b", "the variable app/A from kv/a#a%20b: the value contains a single quote"),
+        ("", "app/A=kv/a#a%20b", "the variable app/A from kv/a#a%20b: the value has a character that the kubelet"),
     ] {
         let error = rendered(files, env, &[secret]).err().unwrap();
         assert!(error.contains(expected) && !error.contains("CANARY"), "{error}");

@@ -102,9 +102,7 @@ impl PodConnection for FakeConnection {
             _ => None,
         });
         match receiver {
-            Some(Answer::Accepted { named: Some(_), unresolved }) => {
-                Answer::Accepted { named: Some(request.attempt.clone()), unresolved }
-            }
+            Some(Answer::Accepted { named: Some(_) }) => Answer::Accepted { named: Some(request.attempt.clone()) },
             Some(answer) => answer,
             None => {
                 tokio::time::sleep(Duration::from_secs(30)).await;
@@ -122,7 +120,7 @@ pub(crate) fn status(status: u16) -> Answer {
 
 /// The Go init container answers 200 before it does its work, and without a body.
 pub(crate) fn bare_200() -> Answer {
-    Answer::Accepted { named: None, unresolved: None }
+    Answer::Accepted { named: None }
 }
 
 pub(crate) fn broken() -> Answer {

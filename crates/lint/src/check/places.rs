@@ -1,0 +1,141 @@
+//! Asks the init container's own code how it will write each value into its text.
+
+use std::collections::{HashMap, HashSet};
+
+use references::encoding::Encoding;
+use references::place::{Holder, Outline, Place, Refusal};
+use references::text::{self, Piece, Position};
+
+use crate::finding::{Findings, Location};
+use crate::message;
+use crate::object::Object;
+use crate::search::{Found, Reference};
+use crate::yaml::Node;
+
+/// A new value for a key of a Secret or ConfigMap.
+pub(crate) struct DataEdit<'a> {
+    pub(crate) object: &'a Object<'a>,
+    pub(crate) field: &'static str,
+    pub(crate) key: String,
+    /// As the field has it.
+    pub(crate) value: zeroize::Zeroizing<String>,
+}
+
+/// The encodings that the references in Secrets and ConfigMaps lack.
+#[derive(Default)]
+pub(super) struct MissingEncodings {
+    /// Each value, with the path at which a pod reads it. A variable has no path.
+    checked: HashSet<(*const Node, Option<String>)>,
+    /// For each value, what each of its references needs. A reference needs nothing if its readers do not agree.
+    by_value: HashMap<*const Node, Vec<Option<Encoding>>>,
+}
+
+impl MissingEncodings {
+    /// Many pods may read one value.
+    pub(super) fn is_new(&mut self, value: &Node, path: Option<&str>) -> bool {
+        self.checked.insert((value, path.map(str::to_owned)))
+    }
+
+    pub(super) fn add(&mut self, value: &Node, encodings: Vec<Option<Encoding>>) {
+        let agreed = self.by_value.entry(value).or_insert_with(|| encodings.clone());
+
+        for (agreed, own) in agreed.iter_mut().zip(encodings) {
+            *agreed = agreed.filter(|agreed| Some(*agreed) == own);
+        }
+    }
+
+    /// Returns the text with its encodings, if it lacks any.
+    pub(super) fn completed(&self, value: &Node, text: &str, found: &Found) -> Option<String> {
+        let encodings = self.by_value.get(&std::ptr::from_ref(value))?;
+
+        let mut completed = String::new();
+        let mut copied = 0;
+        for (reference, encoding) in found.references.iter().zip(encodings) {
+            if let (Some(end), Some(encoding)) = (reference.end, encoding) {
+                completed.extend([&text[copied..end], " encode=", encoding.name()]);
+                copied = end;
+            }
+        }
+
+        (copied > 0).then(|| completed + &text[copied..])
+    }
+}
+
+/// Advises on each place that may refuse a value. Returns the encoding that `--fix` can add to each reference.
+pub(super) fn check(
+    text: &str,
+    found: &Found,
+    holder: Holder<'_>,
+    location: impl Fn(usize) -> Location,
+    findings: &mut Findings,
+) -> Vec<Option<Encoding>> {
+    let is_file = matches!(holder, Holder::File { .. });
+    let mut encodings = Vec::new();
+
+    for (reference, place) in found.references.iter().zip(places(text, found, holder)) {
+        if let Some(risk) = place.risk() {
+            let remedy = place.remedy(&risk, &reference.without_encoding());
+            findings.add(location(reference.line), message::no_encoding(reference.encoding.is_some(), &risk, &remedy));
+        }
+
+        let fits = |encoding: &Encoding| encoding.missing_quotes(reference.position, reference.quotes).is_ok();
+        encodings.push(place.told_encoding().filter(|encoding| is_file && fits(encoding)));
+    }
+
+    encodings
+}
+
+/// The text has no invalid reference.
+fn places(text: &str, found: &Found, holder: Holder<'_>) -> Vec<Place> {
+    let mut references = found.references.iter();
+    let mut outline = Outline::default();
+
+    for piece in text::scan(text) {
+        if let Piece::Text(text) = piece {
+            outline.push_text(text);
+        } else if let Some(reference) = references.next() {
+            let quotes = if matches!(holder, Holder::File { .. }) { missing_quotes(reference) } else { "" };
+
+            outline.push_text(quotes);
+            outline.push_reference(reference.encoding);
+            outline.push_text(&quotes.chars().rev().collect::<String>());
+        }
+    }
+
+    outline.places(holder)
+}
+
+fn missing_quotes(reference: &Reference) -> &'static str {
+    let missing = reference.encoding.map(|encoding| encoding.missing_quotes(reference.position, reference.quotes));
+
+    missing.and_then(Result::ok).unwrap_or_default()
+}
+
+/// Whether the kubelet would put this variable into a URL without the encoding that it needs there.
+pub(super) fn is_raw(found: &Found) -> bool {
+    let is_raw = |reference: &Reference| {
+        reference.position == Position::WholeValue
+            && !matches!(reference.encoding, Some(Encoding::Url | Encoding::None))
+    };
+
+    found.references.iter().any(is_raw)
+}
+
+/// Advises on each `$(NAME)` in a URL, if `is_raw_variable` says so of its name.
+pub(super) fn check_expansions(
+    text: &str,
+    is_raw_variable: impl Fn(&str) -> bool,
+    location: impl Fn() -> Location,
+    findings: &mut Findings,
+) {
+    if !text.contains("://") {
+        return;
+    }
+
+    for (name, place) in references::expansion::places(text, |_| None) {
+        if place.is_in_url() && is_raw_variable(name) {
+            let remedy = references::expansion::remedy(&format!("$({name})"));
+            findings.add(location(), message::no_encoding(false, &Refusal::Url, &remedy));
+        }
+    }
+}

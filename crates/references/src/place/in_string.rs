@@ -1,0 +1,79 @@
+//! The quotes and separators inside one string, as in `Server=db;Password=...` or `CREATE USER a PASSWORD '...'`.
+//!
+//! Their format has no name, so nothing is escaped. Only the characters that the string itself uses are refused.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::REFERENCE;
+
+#[derive(Clone, Default)]
+pub(super) struct InString {
+    /// The reference is between two of these.
+    pub(super) quote: Option<char>,
+    /// The reference follows `=`, and these characters would end or change that setting.
+    separators: String,
+}
+
+impl InString {
+    pub(super) fn is_empty(&self) -> bool {
+        self.quote.is_none() && self.separators.is_empty()
+    }
+
+    pub(super) fn holds(&self, value: &str) -> bool {
+        if let Some(quote) = self.quote {
+            return !value.contains([quote, '\\', '\n', '\r']);
+        }
+        if self.separators.is_empty() {
+            return true;
+        }
+
+        // Connection strings trim their values, and take these for the start of a quoted one.
+        let has_plain_ends = value.trim() == value && !value.starts_with(['"', '\'', '{']);
+        has_plain_ends && !value.contains(|c: char| c.is_control() || self.separators.contains(c))
+    }
+}
+
+/// Returns what surrounds each reference in `text[content]`, by its offset.
+pub(super) fn find(text: &str, content: Range<usize>) -> BTreeMap<usize, InString> {
+    let string = &text[content.clone()];
+    let separators = separators(string);
+
+    let mut found = BTreeMap::new();
+    let mut open = None;
+    let mut previous = ' ';
+    for (index, c) in string.char_indices() {
+        match c {
+            '"' | '\'' if open == Some(c) => open = None,
+            // An apostrophe follows a letter.
+            '"' | '\'' if open.is_none() && !previous.is_alphanumeric() && previous != REFERENCE => open = Some(c),
+            REFERENCE => {
+                let quote = Some(previous).filter(|previous| matches!(previous, '"' | '\'')).or(open);
+                let is_setting = quote.is_none() && previous == '=';
+                let separators = if is_setting { separators.clone() } else { String::new() };
+                found.insert(content.start + index, InString { quote, separators });
+            }
+            _ => {}
+        }
+        previous = c;
+    }
+
+    found
+}
+
+fn separators(string: &str) -> String {
+    let string = string.trim();
+    let mut separators: String = [';', '&', ','].into_iter().filter(|c| string.contains(*c)).collect();
+
+    // The query of a URL whose start is a reference or a variable.
+    if string.contains('?') && !string.contains("://") {
+        separators += "&#+% ";
+    }
+
+    // With `;` between the settings, a space is a part of a name such as `User ID`.
+    if string.contains(char::is_whitespace) && !string.contains(';') || string.starts_with("-D") {
+        separators += " \"'\\";
+    }
+
+    separators
+}

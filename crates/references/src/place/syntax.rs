@@ -1,0 +1,210 @@
+//! Writes a value in the syntax of its place. A value that the format reads as it is gets no quotes and no escapes.
+
+use super::formats::yaml;
+use super::unknown::Unknown;
+use super::{Edges, Refusal, Written};
+use crate::encoding::{Encoding, EncodingError, json, mysql, properties, shell, xml};
+use crate::text::Quotes;
+
+/// A 64-bit integer and a float both keep this many digits.
+const DIGITS_MAX: usize = 15;
+
+#[derive(Clone)]
+pub(super) enum Syntax {
+    /// Nothing surrounds the value, or the reference states that its bytes are right.
+    Whole,
+    /// No format reads the text.
+    Plain,
+    Comment,
+    Unknown(Unknown),
+    /// The reference names these escapes.
+    Escaped(Encoding),
+    /// In double quotes, in JSON, YAML or TOML.
+    JsonString,
+    /// Without quotes, in JSON or TOML.
+    JsonValue,
+    TomlLiteral,
+    YamlPlain {
+        is_in_brackets: bool,
+    },
+    YamlSingle,
+    /// A line of a block that has only references.
+    YamlBlock {
+        indent: usize,
+        keeps_lines: bool,
+        keeps_last_break: bool,
+    },
+    Xml,
+    Cdata,
+    /// After the separator of a properties file.
+    PropertyValue,
+    Shell(Quotes),
+    Mysql(Quotes),
+    Dotenv(Quotes),
+    /// `Unclear` stands for three quotes.
+    Ini(Quotes),
+    Php(Quotes),
+}
+
+impl Syntax {
+    pub(super) fn write(&self, value: &str, edges: Edges) -> Result<Written<'static>, Refusal> {
+        let in_double_quotes = || format!("\"{}\"", json(value));
+        let as_it_is = |holds: bool| holds.then(|| value.to_owned());
+
+        let text = match *self {
+            Self::Whole | Self::Plain => as_it_is(true),
+            Self::Comment => as_it_is(stays_in_comment(value)),
+            Self::Unknown(unknown) => Some(as_it_is(unknown.holds(value, edges)).ok_or(Refusal::UnknownFormat)?),
+            Self::Escaped(encoding) => {
+                return Ok(Written {
+                    bytes: encoding.apply(value.as_bytes())?.to_vec().into(),
+                    replaces_quotes: false,
+                });
+            }
+
+            Self::JsonString => Some(json(value)),
+            Self::JsonValue => as_it_is(is_number_or_flag(value)).or(Some(in_double_quotes())),
+            Self::YamlPlain { is_in_brackets } => {
+                as_it_is(yaml::holds_plain(value, edges, is_in_brackets)).or(edges.is_whole().then(in_double_quotes))
+            }
+            Self::YamlSingle if !value.contains(breaks_line) => Some(value.replace('\'', "''")),
+            Self::TomlLiteral if !value.contains(|c| breaks_line(c) || c == '\'') => as_it_is(true),
+            Self::YamlSingle | Self::TomlLiteral => return in_other_quotes(Some(in_double_quotes()), edges),
+            Self::YamlBlock { indent, keeps_lines, keeps_last_break } => {
+                yaml::in_block(value, indent, keeps_lines, keeps_last_break)
+            }
+
+            Self::Xml if stays_in_xml(value) => as_it_is(true),
+            Self::Xml => Some(xml(value)?),
+            Self::Cdata if !value.contains(|c| breaks_line(c) || c == '>') && !value.ends_with(']') => as_it_is(true),
+            Self::Cdata => Some(format!("]]>{}<![CDATA[", xml(value)?)),
+            Self::PropertyValue => as_it_is(stays_in_properties(value)).or(Some(properties(value))),
+
+            Self::Shell(_) | Self::Mysql(_) if value.contains('\0') => return Err(EncodingError::Nul.into()),
+            Self::Shell(quotes) => Some(in_shell(value, quotes, edges)),
+            Self::Mysql(quotes) => in_mysql(value, quotes, edges),
+            Self::Dotenv(quotes) if stays_in_dotenv(value, quotes) => as_it_is(true),
+            Self::Dotenv(Quotes::None) => quoted_for_dotenv(value).filter(|_| edges.is_whole()),
+            Self::Dotenv(_) => return in_other_quotes(quoted_for_dotenv(value), edges),
+            Self::Ini(quotes) => as_it_is(stays_in_ini(value, quotes)),
+            Self::Php(quotes) => Some(in_php(value, quotes)),
+        };
+
+        Ok(Written { bytes: text.ok_or(Refusal::Format)?.into_bytes().into(), replaces_quotes: false })
+    }
+}
+
+/// Whether some format ends a line at this character, or refuses it.
+pub(super) fn breaks_line(c: char) -> bool {
+    c.is_control() && c != '\t' || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+}
+
+/// Whether a parser reads a number or a Boolean, and prints it as the same text. A port must not become a string.
+pub(super) fn is_number_or_flag(value: &str) -> bool {
+    let is_short = value.bytes().filter(u8::is_ascii_digit).count() <= DIGITS_MAX;
+    // Below this, programs print an exponent.
+    let is_plain = |number: f64| number.is_finite() && (number.abs() >= 0.001 || value == "0");
+    let is_number = value.parse::<f64>().is_ok_and(|number| is_plain(number) && number.to_string() == value);
+
+    matches!(value, "true" | "false") || is_short && is_number
+}
+
+/// Only a reference that is the whole string can have other quotes.
+fn in_other_quotes(text: Option<String>, edges: Edges) -> Result<Written<'static>, Refusal> {
+    let text = text.filter(|_| edges.is_whole()).ok_or(Refusal::Format)?;
+
+    Ok(Written { bytes: text.into_bytes().into(), replaces_quotes: true })
+}
+
+fn stays_in_comment(value: &str) -> bool {
+    let has_end = ["--", "*/", "?>"].iter().any(|end| value.contains(end));
+
+    !has_end && !value.contains(|c| breaks_line(c) || matches!(c, '"' | '\'' | '\\'))
+}
+
+fn stays_in_xml(value: &str) -> bool {
+    !value.contains(|c| breaks_line(c) || "&<\"'\t".contains(c)) && !value.contains("]>")
+}
+
+fn stays_in_properties(value: &str) -> bool {
+    !value.starts_with(' ') && value.chars().all(|c| c == ' ' || c.is_ascii_graphic() && c != '\\')
+}
+
+fn is_shell_word(value: &str) -> bool {
+    let is_home = value.starts_with('~') || value.contains(":~");
+
+    !is_home && !value.contains(|c: char| c.is_whitespace() || c.is_control() || "\"'\\#$;&|<>()`".contains(c))
+}
+
+fn in_shell(value: &str, quotes: Quotes, edges: Edges) -> String {
+    // An empty word is no argument, and a shell expands patterns in all words but assignments.
+    let is_expanded = value.is_empty() || value.contains(['*', '?', '[', '{', '}']);
+
+    match quotes {
+        Quotes::Double => shell(value),
+        Quotes::Single => value.replace('\'', r"'\''"),
+        _ if is_shell_word(value) && (!is_expanded || edges.is_whole()) => value.to_owned(),
+        _ => format!("\"{}\"", shell(value)),
+    }
+}
+
+fn in_mysql(value: &str, quotes: Quotes, edges: Edges) -> Option<String> {
+    if quotes != Quotes::None {
+        return Some(mysql(value, quotes));
+    }
+    if value.trim() == value && !value.contains(|c: char| c.is_control() || "#\"'\\".contains(c)) {
+        return Some(value.to_owned());
+    }
+
+    edges.is_whole().then(|| format!("\"{}\"", mysql(value, Quotes::Double)))
+}
+
+/// The libraries for dotenv have no escape in common. They and a shell agree only on these values.
+fn stays_in_dotenv(value: &str, quotes: Quotes) -> bool {
+    if value.contains(|c| breaks_line(c) && c != '\n') || value.contains("${") {
+        return false;
+    }
+
+    match quotes {
+        Quotes::Single => !value.contains('\'') && !value.contains(r"\\") && !value.ends_with('\\'),
+        Quotes::Double => !value.contains(['"', '\\', '$', '`']),
+        Quotes::None | Quotes::Unclear => is_shell_word(value),
+    }
+}
+
+fn quoted_for_dotenv(value: &str) -> Option<String> {
+    let (_, quote) = [(Quotes::Single, '\''), (Quotes::Double, '"')]
+        .into_iter()
+        .find(|(quotes, _)| stays_in_dotenv(value, *quotes))?;
+
+    Some(format!("{quote}{value}{quote}"))
+}
+
+/// INI has no escapes. Some of its parsers cut a value at a comment, remove its quotes, or expand names in it.
+fn stays_in_ini(value: &str, quotes: Quotes) -> bool {
+    if value.contains(breaks_line) || value.contains("%%") || value.contains("%(") {
+        return false;
+    }
+
+    match quotes {
+        Quotes::Unclear => !value.contains("\"\"\"") && !value.ends_with('"'),
+        _ if value.contains(['#', ';']) => false,
+        Quotes::Single => !value.contains('\''),
+        Quotes::Double => !value.contains(['"', '\\']),
+        Quotes::None => value.trim() == value && !value.starts_with(['"', '\'', '`']) && !value.ends_with('\\'),
+    }
+}
+
+fn in_php(value: &str, quotes: Quotes) -> String {
+    let special: &[char] = if quotes == Quotes::Single { &['\\', '\''] } else { &['\\', '"', '$'] };
+
+    let mut escaped = String::new();
+    for c in value.chars() {
+        if special.contains(&c) {
+            escaped.push('\\');
+        }
+        escaped.push(c);
+    }
+
+    escaped
+}

@@ -1,0 +1,147 @@
+//! A place whose format is unknown. Nothing is escaped there, and a value that a common format would change is refused.
+//!
+//! The common formats are shell, YAML, JSON, TOML, INI, properties, XML, dotenv, PHP and the options of MySQL.
+
+use super::formats::yaml;
+use super::syntax::{Syntax, breaks_line};
+use super::tokens::{Grammar, Kind, Span, lines, tokens};
+use super::{Edges, REFERENCE};
+use crate::text::Quotes;
+
+const GRAMMAR: Grammar = Grammar { comments: &[("#", "\n"), ("//", "\n")], has_escapes_in_single_quotes: false };
+
+/// Outside of quotes, each of these starts a comment, an expansion, a command or a tag.
+const SPECIAL: &str = "#$;&|<>()`";
+
+/// A shell expands these in a word, but not in an assignment.
+const PATTERNS: &str = "*?[]{}";
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Unknown {
+    quotes: Quotes,
+    is_in_markup: bool,
+    /// Python's INI parser expands `%`.
+    is_in_section: bool,
+    /// The line has a list or a mapping in brackets.
+    is_in_brackets: bool,
+    /// The line starts with `NAME=`.
+    is_assigned: bool,
+    /// The line has `: `, or starts with `- `.
+    is_in_yaml: bool,
+    starts_yaml_value: bool,
+    ends_line: bool,
+    is_whole_word: bool,
+}
+
+/// Each line is read alone, because an apostrophe in one must not change the quotes of all others.
+pub(super) fn spans(text: &str) -> Vec<Span> {
+    let is_markup = text.trim_start_matches('\u{feff}').trim_start().starts_with('<');
+    let mut is_in_section = false;
+
+    let mut spans = Vec::new();
+    for (start, line) in lines(text) {
+        is_in_section |= line.starts_with('[') && line.trim_end().ends_with(']');
+        if !line.contains(REFERENCE) {
+            continue;
+        }
+
+        let of_line = Unknown {
+            is_in_markup: is_markup || line.contains('<'),
+            is_in_section,
+            is_in_brackets: line.contains(['[', '{']),
+            is_assigned: is_assignment(line),
+            is_in_yaml: line.contains(": ") || line.trim_start().starts_with("- "),
+            ..Unknown::default()
+        };
+        for (kind, content) in tokens(text, start..start + line.len(), GRAMMAR) {
+            spans.push(match kind {
+                Kind::Comment => Span::of_words(content, Syntax::Comment),
+                Kind::Bare => Span::of_words(content, Syntax::Unknown(of_line)),
+                Kind::Quoted(quotes) | Kind::Long(quotes) => {
+                    Span::new(text, content, Syntax::Unknown(Unknown { quotes, ..of_line })).within(quotes)
+                }
+            });
+        }
+    }
+
+    spans
+}
+
+/// Whether the line is `NAME=VALUE`, with one word as its value.
+fn is_assignment(line: &str) -> bool {
+    let Some((name, value)) = line.trim().trim_start_matches("export ").split_once('=') else { return false };
+    let value = value.split(" #").next().unwrap_or_default();
+
+    !name.trim_end().contains([' ', ':']) && !value.trim().contains(' ')
+}
+
+impl Unknown {
+    /// Adds what the text next to one reference says.
+    pub(super) fn between(self, before: &str, after: &str) -> Self {
+        let is_word_end = |next: Option<char>| next.is_none_or(char::is_whitespace);
+        let rest = after.trim_start_matches(' ');
+        let start = before.trim_end_matches(' ');
+
+        Self {
+            starts_yaml_value: start.len() < before.len() && start.ends_with([':', '-'])
+                || self.is_in_brackets && start.ends_with(['[', '{', ',']),
+            ends_line: rest.is_empty() || rest.starts_with([',', ']', '}']),
+            is_whole_word: !start.ends_with('=')
+                && is_word_end(before.chars().next_back())
+                && is_word_end(after.chars().next()),
+            ..self
+        }
+    }
+
+    pub(super) fn holds(self, value: &str, edges: Edges) -> bool {
+        let is_special_everywhere = value.contains(|c| breaks_line(c) || matches!(c, '"' | '\'' | '\\'));
+        let is_expanded = value.contains("${") || value.contains("%%") || self.is_in_section && value.contains("%(");
+        if is_special_everywhere || is_expanded || self.is_in_markup && value.contains(['&', '<']) {
+            return false;
+        }
+
+        match self.quotes {
+            Quotes::Single => true,
+            Quotes::Double => !value.contains(['$', '`', '\t']),
+            Quotes::None | Quotes::Unclear => self.holds_without_quotes(value, edges),
+        }
+    }
+
+    fn holds_without_quotes(self, value: &str, edges: Edges) -> bool {
+        let is_separator = |c| matches!(c, ':' | ',') && (edges.before == Some(c) || edges.after == Some(c));
+        let is_changed = |c: char| {
+            c.is_whitespace()
+                || SPECIAL.contains(c)
+                || is_separator(c)
+                || PATTERNS.contains(c) && !self.is_assigned && !self.is_in_yaml
+                || "[]{},".contains(c) && self.is_in_brackets
+                || c == '%' && self.is_in_section
+                // Java reads a properties file as Latin-1.
+                || !c.is_ascii() && (self.is_assigned || self.is_in_yaml)
+        };
+
+        let is_home = value.starts_with('~') || value.contains(":~");
+        if value.contains(is_changed) || is_home || value.is_empty() && self.is_whole_word {
+            return false;
+        }
+
+        let yaml_edges = Edges {
+            before: edges.before.filter(|_| !self.starts_yaml_value),
+            after: edges.after.filter(|_| !self.ends_line),
+        };
+        !self.is_in_yaml || yaml::holds_plain(value, yaml_edges, self.is_in_brackets)
+    }
+
+    /// The encodings that may fit, with the most likely one first.
+    pub(super) fn choices(self) -> &'static [&'static str] {
+        match self.quotes {
+            _ if self.is_in_markup => &["xml", "php", "shell"],
+            Quotes::Double if self.is_assigned => &["shell", "toml", "dotenv", "mysql", "ini", "php", "json"],
+            Quotes::Double => &["json", "yaml", "shell", "toml", "php"],
+            _ if self.is_in_yaml => &["yaml", "properties"],
+            _ if self.is_in_section => &["ini", "mysql", "toml"],
+            Quotes::Single => &["shell", "php", "dotenv", "toml"],
+            _ => &["shell", "dotenv", "properties", "toml"],
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The parts of a URL in a text. A value that is valid in its part stays, so a host, a path or an encoded value works.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use percent_encoding::percent_decode;
+
+use super::{REFERENCE, Refusal};
+use crate::encoding::url;
+
+/// RFC 3986 allows these in each part. `'` is left out, because no variable can hold it.
+const COMMON: &[u8] = b"-._~!$()*,=";
+
+/// Programs take the text of these URLs as it is.
+const LITERAL_SCHEMES: [&str; 5] = ["file", "gs", "s3", "s3a", "unix"];
+
+/// Of the JDBC drivers, these decode their URL.
+const DECODING_DRIVERS: [&str; 2] = ["jdbc:mysql", "jdbc:postgresql"];
+
+#[derive(Clone, Copy)]
+pub(super) struct UrlPart {
+    part: Part,
+    is_decoded: bool,
+    /// Nothing follows the reference, so its value may be the rest of the URL.
+    is_last: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    /// It may also be `USER:PASSWORD`.
+    UserInfo,
+    User,
+    Password,
+    Host,
+    Path,
+    /// One or several parameters.
+    Query,
+    /// The value of a parameter.
+    Parameter,
+    Fragment,
+}
+
+/// Returns the part of each reference that is inside a URL, by its offset.
+pub(super) fn parts(text: &str) -> BTreeMap<usize, UrlPart> {
+    let mut found = BTreeMap::new();
+    let mut starts = text.match_indices("://").map(|(start, _)| start).peekable();
+    let mut earlier = 0;
+
+    while let Some(start) = starts.next() {
+        let is_scheme = |c: char| c.is_ascii_alphanumeric() || "+-.:".contains(c);
+        let scheme = text[earlier..start].rsplit(|c| !is_scheme(c)).next().unwrap_or_default();
+        let is_decoded = !LITERAL_SCHEMES.contains(&scheme)
+            && (!scheme.starts_with("jdbc:") || DECODING_DRIVERS.iter().any(|driver| scheme.starts_with(driver)));
+
+        earlier = start + "://".len();
+        let rest = &text[earlier..starts.peek().copied().unwrap_or(text.len())];
+        let rest = rest.split(|c: char| c.is_whitespace() || "\"'<>`\\".contains(c)).next().unwrap_or_default();
+        for (index, part) in references_in(rest) {
+            found.insert(earlier + index, UrlPart { part, is_decoded, is_last: index + 1 == rest.len() });
+        }
+    }
+
+    found
+}
+
+/// `rest` follows `://`.
+fn references_in(rest: &str) -> Vec<(usize, Part)> {
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let user_info = authority.rfind('@').filter(|end| !authority[..*end].contains(';'));
+    let mut part = match user_info {
+        Some(end) if rest[..end].contains(':') => Part::User,
+        Some(_) => Part::UserInfo,
+        None => Part::Host,
+    };
+
+    let mut found = Vec::new();
+    for (index, c) in rest.char_indices() {
+        part = match (part, c) {
+            (_, REFERENCE) => {
+                found.push((index, part));
+                part
+            }
+            _ if user_info == Some(index) => Part::Host,
+            (Part::User, ':') => Part::Password,
+            // Settings follow, as for SQL Server. They have no percent-encoding.
+            (Part::Host | Part::Path, ';') => break,
+            (Part::Host, '/') => Part::Path,
+            (Part::Host | Part::Path, '?') | (Part::Parameter, '&') => Part::Query,
+            (Part::Query, '=') => Part::Parameter,
+            (_, '#') => Part::Fragment,
+            _ => part,
+        };
+    }
+
+    found
+}
+
+impl UrlPart {
+    /// Whether each value can be written.
+    pub(super) fn encodes_all(self) -> bool {
+        self.is_decoded && !matches!(self.part, Part::Host | Part::Query)
+    }
+
+    pub(super) fn write(self, value: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
+        if self.keeps(value) {
+            return Ok(value.into());
+        }
+
+        self.encode(value).map(Cow::Owned).ok_or(Refusal::Url)
+    }
+
+    /// `None` if a character of the value may be meant as a delimiter.
+    pub(super) fn encode(self, value: &[u8]) -> Option<Vec<u8>> {
+        let may_have_password = self.part == Part::UserInfo && value.contains(&b':');
+        if !self.encodes_all() || may_have_password || self.has_query(value) {
+            return None;
+        }
+
+        let decoded =
+            if is_encoded(value) && self.keeps(value) { percent_decode(value).collect() } else { value.to_vec() };
+        if self.part != Part::Path {
+            return Some(url(&decoded).into_bytes());
+        }
+
+        let segments: Vec<String> = decoded.split(|byte| *byte == b'/').map(url).collect();
+        Some(segments.join("/").into_bytes())
+    }
+
+    fn keeps(self, value: &[u8]) -> bool {
+        let is_encoded = is_encoded(value);
+        let more: &[u8] = match self.part {
+            Part::User => b"&+;",
+            Part::UserInfo | Part::Password => b"&+;:",
+            Part::Host if self.is_last => return !value.iter().any(|byte| byte.is_ascii_control() || *byte == b' '),
+            Part::Host => b"&+;:@/[]",
+            Part::Path if self.has_query(value) => b"&+;:@/?",
+            Part::Path => b"&+;:@/",
+            Part::Query => b"&+;:@/?",
+            // A query reads `+` as a space.
+            Part::Parameter if is_encoded || !self.is_decoded => b"+:@/?",
+            Part::Parameter => b":@/?",
+            Part::Fragment => b"&+;:@/?",
+        };
+
+        let is_name = |byte: &u8| self.part == Part::Host && !byte.is_ascii();
+        let is_kept = |byte: &u8| byte.is_ascii_alphanumeric() || COMMON.contains(byte) || more.contains(byte);
+        value.iter().all(|byte| is_kept(byte) || is_name(byte) || *byte == b'%' && is_encoded)
+    }
+
+    /// Whether the value ends the URL with a path and `?NAME=`.
+    fn has_query(self, value: &[u8]) -> bool {
+        let mut pieces = value.splitn(2, |byte| *byte == b'?').skip(1);
+        let Some(query) = pieces.next().filter(|_| self.part == Part::Path && self.is_last) else { return false };
+        let name = query.iter().take_while(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(byte)).count();
+
+        name > 0 && query.get(name) == Some(&b'=')
+    }
+}
+
+/// Whether a program has percent-encoded the value. None encodes a letter or a digit, so `%41` belongs to a password.
+fn is_encoded(value: &[u8]) -> bool {
+    let is_escape = |rest: &[u8]| {
+        let digits = rest.get(..2).filter(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+        let byte = digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok());
+        byte.is_some_and(|byte| !byte.is_ascii_alphanumeric() && (!byte.is_ascii_control() || byte == b'\n'))
+    };
+
+    value.contains(&b'%')
+        && value.split(|byte| *byte == b'%').skip(1).all(is_escape)
+        && percent_decode(value).decode_utf8().is_ok()
+}

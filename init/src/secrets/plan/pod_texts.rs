@@ -1,0 +1,155 @@
+//! The variables and arguments that have more than a reference. The policy passes them on as POD_TEXT_0, POD_TEXT_1, ...
+//!
+//! ```text
+//! CONTAINER variable NAME      or: CONTAINER argument
+//! TEXT                         as the kubelet gets it, with `$(NAME)` in place of each reference
+//! ```
+
+use std::collections::BTreeMap;
+
+use references::description::Description;
+use references::encoding::Encoding;
+use references::expansion;
+use references::line::Target;
+use references::place::Place;
+use references::text::{self, Unresolved};
+use references::variable::is_plain_sentence;
+
+use super::snapshot::{Destination, variable_key};
+use super::{OPT_OUT, Plan, enclosing_variable, objects};
+use crate::exit::{Cause, ExitError};
+use crate::variables::{Get, invalid};
+
+/// It has no `Debug`, because a text may have passwords in it.
+pub(super) struct PodText {
+    container: String,
+    /// `None` for an argument.
+    variable: Option<String>,
+    content: String,
+}
+
+/// By the container, and the name in its file of variables.
+type ByVariable<T> = BTreeMap<(String, String), T>;
+
+#[derive(Default)]
+pub(crate) struct VariablePlaces {
+    /// The policy has made a variable for each reference inside a text.
+    of_parts: ByVariable<Place>,
+    /// The user's own `$(NAME)` puts the variable into a URL. Each place has the description of its text.
+    in_urls: ByVariable<Vec<(Place, String)>>,
+}
+
+pub(super) fn read(get: Get<'_>) -> Result<Vec<PodText>, ExitError> {
+    let parse = |value: String| {
+        let (header, content) = value.split_once('\n').unwrap_or((&value, ""));
+        let (container, rest) = header.split_once(' ')?;
+        let variable = rest.strip_prefix("variable ").map(str::to_owned);
+        Some(PodText { container: container.to_owned(), variable, content: content.to_owned() })
+    };
+
+    let texts: Option<Vec<PodText>> = (0..).map_while(|index| get(&format!("POD_TEXT_{index}"))).map(parse).collect();
+    texts.ok_or_else(|| invalid("Invalid POD_TEXT. Check that this image has the version of the admission policy."))
+}
+
+/// Fails if a reference would reach a container as text.
+pub(super) fn check(texts: &[PodText]) -> Result<(), ExitError> {
+    for pod_text in texts.iter().filter(|text| !is_plain_sentence(&text.content)) {
+        let Some((_, form)) = text::first_unresolved(&pod_text.content) else { continue };
+
+        let remedy = match form {
+            _ if pod_text.variable.is_none() => {
+                "Give a variable of the container the value vault:PATH#KEY, and write $(NAME) in the argument."
+            }
+            Unresolved::WithoutKey => "It has no key. Write ${vault:PATH#KEY}.",
+            Unresolved::WithoutBraces => {
+                "Inside a text, write it as ${vault:PATH#KEY}, without a space after the brace."
+            }
+            Unresolved::WholeValue(..) | Unresolved::InText => {
+                "It is URL-encoded. Define the variable with a line of the annotation pod.boostport.com/vault-secret-env, \
+                 and write ${vault:PATH#KEY encode=url} there."
+            }
+        };
+        let what =
+            format!("The pod reads a vault: reference as text, from {}. {remedy} {OPT_OUT}", pod_text.describe());
+        return Err(ExitError::new(Cause::Reference, what));
+    }
+
+    Ok(())
+}
+
+impl PodText {
+    fn describe(&self) -> String {
+        match &self.variable {
+            Some(name) => format!("the variable {}/{name}", self.container),
+            None => format!("an argument of the container {}", self.container),
+        }
+    }
+}
+
+impl VariablePlaces {
+    pub(super) fn find(plan: &Plan, texts: &[PodText], get: Get<'_>) -> Result<Self, ExitError> {
+        let mut places = Self::default();
+        if texts.is_empty() {
+            return Ok(places);
+        }
+        let variables = variables(plan, &objects::description(get)?);
+
+        for text in texts {
+            let find = |name: &str| variables.get(&(text.container.clone(), name.to_owned()));
+
+            for (name, place) in expansion::places(&text.content, |name| find(name)?.1) {
+                let Some((key, _)) = find(name) else { continue };
+                let key = (text.container.clone(), key.clone());
+
+                if name.starts_with(enclosing_variable::PREFIX) {
+                    places.of_parts.insert(key, place);
+                } else if place.is_in_url() {
+                    places.in_urls.entry(key).or_default().push((place, format!("$({name}) in {}", text.describe())));
+                }
+            }
+        }
+
+        Ok(places)
+    }
+
+    pub(crate) fn of_part(&self, target: &Target) -> Option<&Place> {
+        let Target::Variable { container, name } = target else { return None };
+
+        self.of_parts.get(&(container.clone(), name.clone()))
+    }
+
+    /// Returns the description of a URL that this value would change.
+    pub(crate) fn changed_url(&self, container: &str, key: &str, value: &[u8]) -> Option<&str> {
+        let urls = self.in_urls.get(&(container.to_owned(), key.to_owned()))?;
+
+        urls.iter().find(|(place, _)| !place.keeps_in_url(value)).map(|(_, description)| description.as_str())
+    }
+}
+
+/// Returns each variable that has a value from Vault, with its name in the file of variables, and its encoding.
+fn variables(plan: &Plan, description: &Description) -> ByVariable<(String, Option<Encoding>)> {
+    let mut found = BTreeMap::new();
+    for entry in &plan.entries {
+        if let Target::Variable { container, name } = &entry.target {
+            found.insert((container.clone(), name.clone()), (name.clone(), entry.options.encoding));
+        }
+    }
+
+    let mut names = BTreeMap::new();
+    for container in &description.containers {
+        for (index, variable) in container.variables.iter().enumerate() {
+            names.insert((&container.name, variable_key(index)), &variable.name);
+        }
+    }
+
+    for template in plan.variable_templates() {
+        let Destination::Variable { container, key } = &template.destination else { continue };
+        let (Some(name), Some(part)) = (names.get(&(container, key.clone())), template.parts().next()) else {
+            continue;
+        };
+
+        found.insert((container.clone(), (*name).clone()), (key.clone(), plan.entries[part].options.encoding));
+    }
+
+    found
+}
