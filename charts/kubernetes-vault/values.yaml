@@ -109,6 +109,9 @@ injection:
     # Installs the ValidatingAdmissionPolicy, which refuses a labelled pod that cannot work. Needs Kubernetes 1.30,
     # and stays after `helm uninstall`. Not set: like injection.enabled.
     enabled:
+  # The mount of this installation's KV store, such as `secret`. With either login, it replaces ~ in a reference such as
+  # vault:~/shop/web#password. If empty, a pod with such a reference is refused. docs/several-clusters.md
+  store: ""
   # If a labelled pod reads a vault: reference from a Secret or ConfigMap that it has not named in vault-resolve:
   # `refuse` keeps the pod from starting, and `ignore` does not look. docs/references.md
   unresolvedReferences: refuse

@@ -101,8 +101,14 @@ serviceAccountLogin:
   audience: kubernetes-vault-applications
   rolesHaveAudience: $roles_have_audience
 EOF
-  [ -z "${VAULT_NAMESPACE:-}" ] ||
-    printf 'injection:\n  env: [{name: VAULT_NAMESPACE, value: %s}]\n' "$(yaml_string "$VAULT_NAMESPACE")"
+  login_namespace=${VAULT_NAMESPACE:-}
+}
+
+# A guessed store may be that of another cluster.
+injection_values() {
+  [ -z "$is_kv_known$login_namespace" ] || echo "injection:"
+  [ -z "$is_kv_known" ] || echo "  store: $(yaml_string "$kv")"
+  [ -z "$login_namespace" ] || printf '  env: [{name: VAULT_NAMESPACE, value: %s}]\n' "$(yaml_string "$login_namespace")"
 }
 
 watcher_values() {
@@ -116,12 +122,14 @@ all_values() {
   controller_values
 
   # An earlier run may have set up this login, and an existing file says whether the user wants it.
+  login_namespace=
   if [ -n "$service_account_login" ]; then
     login_values
   elif [ ! -e "$values_file" ] && [ -n "$jwt_mount" ] && "$vault" read "auth/$jwt/role/applications" > /dev/null 2>&1; then
     login_values
   fi
 
+  injection_values
   [ -z "$watcher" ] || watcher_values
 }
 
@@ -224,6 +232,7 @@ Vault is ready. Install the chart in the namespace $namespace, with values/recom
 EOF
   [ -z "${VAULT_CACERT:-}" ] || echo "  vault.caCert: the content of $VAULT_CACERT"
   [ -z "${VAULT_NAMESPACE:-}" ] || echo "  config.vault.namespace=$VAULT_NAMESPACE"
+  [ -z "$is_kv_known" ] || echo "  injection.store=$kv"
   [ "$service" = kubernetes-vault ] || echo "  fullnameOverride=$service"
   [ "$account" = "$service" ] || echo "  serviceAccount.name=$account"
   [ "$installation" = kubernetes-vault ] || cat <<EOF

@@ -109,6 +109,13 @@ kubernetes-vault://{{ .Release.Namespace }}/{{ .Values.fullnameOverride }}
 {{- /* First, because the last definition counts. */ -}}
 {{- $_ := set $settings "env" (prepend $settings.env (dict "name" "VAULT_TLS_KEY_EXCHANGE" "value" .)) -}}
 {{- end -}}
+{{- with $values.store -}}
+{{- if regexMatch "^(sys|auth)(/|$)|(^|/)[.][.]?(/|$)" . -}}
+{{- fail "injection.store must be the mount of a KV store, such as secret: not sys or auth, and without a part . or .." -}}
+{{- end -}}
+{{- /* The schema allows no $, which the kubelet would expand. */ -}}
+{{- $_ := set $settings "env" (prepend $settings.env (dict "name" "SECRET_STORE" "value" .)) -}}
+{{- end -}}
 {{- $files := list "injection/mutating.yaml" .login -}}
 {{- range $path, $_ := .root.Files.Glob "injection/mutating/[1-9]*.yaml" }}{{ $files = append $files $path }}{{ end -}}
 {{- include "kubernetes-vault.policy" (dict

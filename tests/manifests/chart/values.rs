@@ -3,6 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
+use super::ensure_refused;
 use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, rendered, stateful_set};
 
 testbed::cases! {
@@ -13,6 +14,7 @@ testbed::cases! {
     NoServer: renamed_replicas_avoid_each_other = renamed,
     NoServer: global_values_apply_to_the_image = global,
     NoServer: the_templates_output_can_be_applied_as_a_whole = gitops,
+    NoServer: both_logins_get_only_a_valid_store = store,
 }
 
 const WATCH: &str = "--set=watchNamespace=team-a";
@@ -100,5 +102,28 @@ fn gitops() -> Result<()> {
     // Grafana's sidecar writes the keys of all ConfigMaps into one directory.
     let dashboard = objects.iter().find_map(|object| object["data"]["kubernetes-vault.json"].as_str());
     ensure!(dashboard.is_some_and(|json| json.contains("\"panels\"")), "no dashboard has a key of its own");
+    Ok(())
+}
+
+fn store() -> Result<()> {
+    let logins =
+        "--set=injection.enabled=true,injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a";
+
+    // `--reuse-values` from an earlier release lacks the value, as with null.
+    for (store, policies) in [("teams/kv-2.0/", 2), ("system", 2), ("", 0), ("null", 0)] {
+        let objects = objects(&[logins, &format!("--set=injection.store={store}")])?;
+        let variables = objects.iter().filter_map(|object| object["spec"]["variables"].as_array()).flatten();
+        let lists = variables.filter(|one| one["name"] == "env").filter_map(|one| one["expression"].as_str());
+        let found: Vec<&str> = lists.filter(|list| list.contains("SECRET_STORE")).collect();
+
+        ensure!(found.len() == policies && found.iter().all(|list| list.contains(store)), "{store}: {found:?}");
+    }
+
+    for store in ["/a", "a//b", "$(POD_NAME)", "~", "a\n"] {
+        ensure_refused(&[logins, &format!("--set=injection.store={store}")], "at '/injection/store'")?;
+    }
+    for store in ["a/..", "./a", "sys", "auth/token"] {
+        ensure_refused(&[logins, &format!("--set=injection.store={store}")], "injection.store must be")?;
+    }
     Ok(())
 }

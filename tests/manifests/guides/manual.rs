@@ -201,7 +201,7 @@ async fn second_month(bed: &Testbed) -> Result<()> {
         // Both installations trust the one cluster of this case, so it must say which one it means.
         shell.one("INSTALLATION=staging").await?;
         compare("docs/several-clusters.md", "second").await?;
-        deploy(bed, "staging-secret", &json!({}), "echo $PASSWORD").await?;
+        deploy(bed, "~", &json!({}), "echo $PASSWORD").await?;
         wait_for_log(shell, "only-for-staging").await?;
 
         use_only_the_second_installation(shell).await

@@ -80,6 +80,7 @@ async fn takes_over(bed: &Testbed, shell: &Shell) -> Result<()> {
 
     let printed = run(shell, "run install --service-account-login --values by-script.yaml").await?;
     ensure!(!printed.contains("claim_mappings"), "{printed}");
+    ensure!(!printed.contains("  store: "), "it has guessed the store:\n{printed}");
     let record = bed.vault()?.read("sys/auth/kubernetes-vault").await?["data"]["options"].take();
     ensure!(record["controller_account"] == "kubernetes-vault" && record["kv_mount"].is_null(), "{record}");
     Ok(())

@@ -124,6 +124,7 @@ pub(super) async fn are_written(_: &Testbed) -> Result<()> {
     let values: Value = serde_yaml::from_str(&written)?;
     ensure!(values["restarts"]["enabled"] == true && !written.contains("PRIVATE"), "{written}");
     ensure!(values["serviceAccountLogin"]["rolesHaveAudience"] == true, "{written}");
+    ensure!(values["injection"]["store"] == "staging-secret", "{written}");
     shell.one(&install).await?;
     ensure!(shell.one("cat values.yaml").await? == written, "a second run has changed the file");
 
