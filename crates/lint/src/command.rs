@@ -13,7 +13,7 @@ use crate::check::{Check, Options, Report};
 use crate::error::{INPUT_BYTES_MAX, InputError, Problem};
 use crate::finding::{Location, printable};
 use crate::fix::{Login, fix, patches};
-use crate::listing::{self, Row, Unseen};
+use crate::listing::{self, Row, Store, Unseen};
 use crate::message;
 use crate::object::{Manifests, ObjectName};
 use crate::values::Values;
@@ -39,6 +39,7 @@ const ROLE_BYTES_MAX: usize = 253;
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 #[command(group(ArgGroup::new("login").args(["approle", "role"]).requires("fix")))]
+#[command(group(ArgGroup::new("listing").args(["references", "policy"])))]
 pub struct Flags {
     /// Manifests in YAML or JSON [default: standard input, which is also -].
     #[arg(value_name = "FILE")]
@@ -62,6 +63,9 @@ pub struct Flags {
     /// Print the least Vault policy for the pods with this role. If it could lack a path, print nothing.
     #[arg(long, value_name = "ROLE", value_parser = role, conflicts_with_all = ["patches", "references"])]
     policy: Option<String>,
+    /// For --policy and --references: the mount that ~ stands for, as in the chart's injection.store.
+    #[arg(long, value_name = "MOUNT", requires = "listing")]
+    store: Option<Store>,
     /// For --policy: the engine of a mount, which is kv2, kv1, pki or other [default: secret=kv2]. Can be repeated.
     #[arg(long = "mount", value_name = "MOUNT=ENGINE", value_parser = Mount::parse, requires = "policy")]
     mounts: Vec<Mount>,
@@ -201,15 +205,26 @@ pub enum ReleaseError {
     Input(Box<dyn std::error::Error + Send + Sync>),
     #[error("the input has no objects. Check the command that has rendered it")]
     Empty,
+    #[error("a reference starts with ~/. Add --store MOUNT, with the value of the chart's injection.store")]
+    NoStore,
 }
 
 impl Release {
-    pub fn read(files: &[PathBuf], existing: &[PathBuf], namespace: Option<&str>) -> Result<Self, ReleaseError> {
-        let flags = Flags { files: files.to_vec(), existing: existing.to_vec(), references: true, ..Flags::default() };
+    pub fn read(
+        files: &[PathBuf],
+        existing: &[PathBuf],
+        store: Option<Store>,
+        namespace: Option<&str>,
+    ) -> Result<Self, ReleaseError> {
+        let flags =
+            Flags { files: files.to_vec(), existing: existing.to_vec(), store, references: true, ..Flags::default() };
         let stdin = Some(io::stdin()).filter(|stdin| !stdin.is_terminal());
         let (report, _) = read_and_lint(&flags, namespace, stdin).map_err(|error| ReleaseError::Input(error.into()))?;
         if report.findings.objects == 0 {
             return Err(ReleaseError::Empty);
+        }
+        if report.references.iter().flatten().any(|row| row.source.needs_store()) {
+            return Err(ReleaseError::NoStore);
         }
 
         Ok(Self {
@@ -267,6 +282,10 @@ fn read_and_lint(
     }?;
     if report.findings.objects == 0 {
         report.findings.add(Location::in_file(&inputs[0].name, 1), message::empty_input());
+    }
+
+    if let Some(store) = &flags.store {
+        report.references = report.references.map(|rows| rows.into_iter().map(|row| row.in_store(store)).collect());
     }
 
     Ok((report, printed))

@@ -36,5 +36,5 @@ mod workload;
 mod yaml;
 
 pub use self::command::{AFTER_HELP, Flags, Release, ReleaseError, run};
-pub use self::listing::{Row, Unseen};
+pub use self::listing::{Row, Store, Unseen};
 pub use self::object::ObjectName;

@@ -1,8 +1,9 @@
 //! `--references`: the access to Vault that each workload needs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
 
-use references::Source;
+use references::{ReferenceError, Source};
 use serde::Serialize;
 
 use crate::object::{Object, ObjectName, shortened};
@@ -39,6 +40,19 @@ pub struct Unseen {
     pub(crate) role: Option<String>,
 }
 
+/// `--store`: the mount that `~` stands for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Store(String);
+
+impl FromStr for Store {
+    type Err = ReferenceError;
+
+    fn from_str(mount: &str) -> Result<Self, Self::Err> {
+        references::parse("~/name")?.source.expand_store(Some(mount))?;
+        Ok(Self(mount.to_owned()))
+    }
+}
+
 impl Unseen {
     pub fn is_in(&self, objects: &[String]) -> bool {
         objects.iter().any(|object| object.eq_ignore_ascii_case(&self.object))
@@ -53,11 +67,17 @@ impl Row {
             service_account: shortened(pod.service_account()),
             login,
             role: role.map(shortened),
-            path: format!("{}{}", source.namespace(), source.path),
+            path: full_path(source),
             key: key.map(str::to_owned),
             parameters: source.parameters.iter().cloned().collect(),
             source: source.clone(),
         }
+    }
+
+    pub(crate) fn in_store(mut self, store: &Store) -> Self {
+        self.source.expand_store(Some(&store.0)).expect("the same function has accepted this store");
+        self.path = full_path(&self.source);
+        self
     }
 
     fn cells(&self) -> [String; 6] {
@@ -73,6 +93,10 @@ impl Row {
         ]
         .map(shortened)
     }
+}
+
+fn full_path(source: &Source) -> String {
+    format!("{}{}", source.namespace(), source.path)
 }
 
 pub(crate) fn table(listing: &Listing) -> String {

@@ -49,6 +49,8 @@ pub(crate) enum PolicyError {
     Special(String),
     #[error("the rule for {0} depends on its secrets engine. Add --mount MOUNT=kv2, kv1, pki or other")]
     UnknownMount(String),
+    #[error("the rule for {0} depends on the store. Add --store MOUNT, with the value of the chart's injection.store")]
+    NoStore(String),
 }
 
 impl Mount {
@@ -91,6 +93,10 @@ impl Policy {
     }
 
     fn add(&mut self, source: &Source, mounts: &[Mount]) -> Result<(), PolicyError> {
+        if source.needs_store() {
+            return Err(PolicyError::NoStore(source.to_string()));
+        }
+
         let mount = match known_mount(source, mounts) {
             Some(mount) => mount,
             None => self.guess_mount(source)?,

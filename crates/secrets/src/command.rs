@@ -191,7 +191,8 @@ impl Command<'_> {
     }
 
     async fn of_release(&self, namespace: Option<&str>) -> Result<Report, Error> {
-        let mut release = lint::Release::read(&self.flags.files, &self.flags.existing, namespace)?;
+        let Flags { files, existing, store, .. } = self.flags;
+        let mut release = lint::Release::read(files, existing, store.clone(), namespace)?;
         release.references.retain(|reference| self.selection.includes(&reference.source, ""));
         release.unseen.retain(|unseen| !unseen.is_in(&self.flags.no_references_in));
 

@@ -69,6 +69,9 @@ pub struct Flags {
     /// For -f: Secrets and ConfigMaps that the pods read, and that are not in the manifests. Can be repeated.
     #[arg(long, value_name = "FILE", requires = "files")]
     pub(crate) existing: Vec<PathBuf>,
+    /// For -f: the mount that ~ stands for, as in the chart's injection.store.
+    #[arg(long, value_name = "MOUNT", requires = "files")]
+    pub(crate) store: Option<lint::Store>,
     /// For -f: such an object has no reference. Write secret/NAME or configmap/NAME. Can be repeated.
     #[arg(long, value_name = "OBJECT", requires = "files")]
     pub(crate) no_references_in: Vec<String>,
@@ -90,6 +93,9 @@ fn path(text: &str) -> Result<SecretPath, String> {
     let source = reference.source;
     if reference.key.is_some() || !source.parameters.is_empty() {
         return Err("write only the path, such as secret/shop/db".to_owned());
+    }
+    if source.needs_store() {
+        return Err("write the store's mount in place of ~, such as secret/shop/db".to_owned());
     }
 
     let path = source.path.strip_suffix(name).unwrap_or(&source.path);

@@ -120,7 +120,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "audience": "kubernetes-vault",
         "caConfigMap": "kubernetes-vault-ca",
         "calls": true,
-        "env": [],
+        "env": [{"name": references::STORE_VARIABLE, "value": "~"}],
         "image": "init",
         "imagePullPolicy": "IfNotPresent",
         "imagePullSecrets": [],

@@ -36,11 +36,34 @@ fn doubtful_policy_is_not_printed() {
         ("vault:secret/a?namespace=%2B#k", "as a pattern"),
         ("vault:secret/{{identity.entity.name}}#k", "or a template"),
         ("vault:kv/a#k", "Add --mount"),
+        ("vault:~/a#k", "Add --store"),
+        ("vault:~/data/a#k", "Add --store"),
+        ("vault:~/creds/a#k", "Add --store"),
         ("plain", "no pod with the role"),
     ] {
         let output = policy(&[], &[with_variable(value)]);
         assert!(output.code == 1 && output.out.is_empty() && output.err.contains(words), "{value}: {}", output.err);
     }
+}
+
+#[test]
+fn store_replaces_the_tilde() {
+    let objects = [with_variable("vault:~/a?namespace=shop#k")];
+    let listed = |more: &[&str]| run(&[&["--references"], more].concat(), stream(&objects)).out;
+
+    assert!(listed(&[]).contains(" shop/~/a "));
+    assert!(listed(&["--store=team/kv/"]).contains(" shop/team/kv/a "));
+
+    let output = policy(&["--store=team/kv", "--mount=team/kv=kv2"], &objects);
+    assert_eq!(*output.out, "path \"shop/team/kv/data/a\" { capabilities = [\"read\"] }\n", "{}", output.err);
+}
+
+#[test]
+fn invalid_or_unused_store_is_refused() {
+    for store in ["--store=", "--store=a/..", "--store=sys"] {
+        assert!(Cli::try_parse_from(["lint", "--references", store]).is_err(), "{store}");
+    }
+    assert!(Cli::try_parse_from(["lint", "--store=secret"]).is_err());
 }
 
 #[test]
