@@ -1,10 +1,10 @@
 //! Finds the references in a pod's spec: those that the init container reads, and those that stay text.
 
-use references::Source;
 use references::line::{self, Line, REFERENCES_MAX, TargetParser};
 use references::pod::{PodView, Value, has_entry};
 use references::text::{self, Piece};
 use references::variable::is_reference;
+use references::{STORE_VARIABLE, Source};
 
 use crate::object::{ContainerSpec, PodObject};
 use crate::verdict::{Advice, State, Verdict};
@@ -29,9 +29,12 @@ impl Declared {
         let mut declared =
             Self { resolves_objects: view.text_of(ours, "SECRET_RESOLVE") != Some(""), ..Self::default() };
 
+        // Without it, a line with `~/` counts as hidden.
+        let store = view.text_of(ours, STORE_VARIABLE);
+
         for (name, target) in [("SECRET_ENV", line::variable as TargetParser), ("SECRET_FILES", line::file)] {
             match view.text_of(ours, name) {
-                Some(text) => declared.add(text, target),
+                Some(text) => declared.add(text, target, store),
                 None => declared.has_hidden_references = true,
             }
 
@@ -71,7 +74,9 @@ impl Declared {
             .collect()
     }
 
-    fn add(&mut self, text: &str, target: TargetParser) {
+    fn add(&mut self, text: &str, target: TargetParser, store: Option<&str>) {
+        let get = |name: &str| if name == STORE_VARIABLE { store.map(str::to_owned) } else { Some(name.to_owned()) };
+
         for text in line::split(text) {
             // The init container refuses a longer list, and the time of a verdict grows with its square.
             if self.references.len() > REFERENCES_MAX {
@@ -79,7 +84,7 @@ impl Declared {
                 return;
             }
 
-            match Line::parse(text, target, &|name| Some(name.to_owned())) {
+            match Line::parse(text, target, &get) {
                 Ok(line) => self.references.extend(line),
                 Err(_) => self.has_hidden_references = true,
             }
@@ -106,7 +111,7 @@ pub(crate) fn unresolved(pod: &PodObject, view: &PodView<'_>) -> Vec<Verdict> {
     let mut sources = as_text(pod, view);
     if !is_injected {
         let mut files = Declared::default();
-        files.add(view.option("secret-files"), line::file);
+        files.add(view.option("secret-files"), line::file, Some("~"));
         sources.extend(files.references.into_iter().map(|line| line.source));
     }
 

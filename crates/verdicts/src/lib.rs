@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `object.rs`, `volume.rs`, `pod.rs`, `declared.rs` | the fields of a pod, what they say about its containers, and its references |
 //! | `hand_written.rs` | a sidecar with other references, and further init containers of ours |
+//! | `warnings.rs` | the warnings with which a pod has started |
 //! | `vault.rs` | what Vault says about a secret |
 //! | `selection.rs`, `times.rs` | the path and the time that the user has named |
 //! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |
@@ -29,6 +30,7 @@ mod times;
 mod vault;
 mod verdict;
 mod volume;
+mod warnings;
 mod workloads;
 
 pub use self::object::PodObject;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use references::STORE_VARIABLE;
 use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, is_same_repository};
 use serde::Deserialize;
 
@@ -308,9 +309,10 @@ impl ContainerSpec {
         self.env_from == other.env_from && self.secret_settings() == other.secret_settings()
     }
 
-    /// Returns the variables with the lists, and each one that the kubelet puts into them for `$(NAME)`.
+    /// Returns the variables with the lists and the store, and each one that the kubelet puts into them for `$(NAME)`.
     fn secret_settings(&self) -> BTreeMap<&str, &Variable> {
         let mut wanted = BTreeSet::from(SECRET_VARIABLES);
+        wanted.insert(STORE_VARIABLE);
         let mut found = BTreeMap::new();
 
         // A variable can use only earlier ones.

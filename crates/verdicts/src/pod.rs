@@ -14,6 +14,7 @@ use crate::object::{ContainerSpec, ContainerStatus, PodObject, StateDetails};
 use crate::selection::Selection;
 use crate::times::Times;
 use crate::verdict::{Advice, State, Verdict};
+use crate::warnings;
 use crate::workloads::Name;
 
 /// `KubernetesVaultSecretOutdated` waits for this time.
@@ -41,6 +42,7 @@ pub struct Pod {
     /// One of our containers has started again, and has then read the annotations as they were at that time.
     pub(crate) has_restarted: bool,
     pub(crate) unresolved: Vec<Verdict>,
+    pub(crate) warnings: Vec<Verdict>,
     pub(crate) declared: Declared,
     pub(crate) hand_written: HandWritten,
     /// The init container has published this. It is empty if it has not.
@@ -131,6 +133,7 @@ impl Pod {
             may_hide_secrets,
             has_restarted,
             unresolved,
+            warnings: init.map(|init| warnings::of(object, init)).unwrap_or_default(),
             declared,
             hand_written,
             at_start,

@@ -40,6 +40,12 @@ impl Selection {
         let namespace = format!("{}{}", self.user_namespace, wanted.namespace);
         let from_root = format!("{namespace}{}", wanted.path);
 
+        // A reference that has stayed text still has its `~`, which may stand for any mount.
+        if let Some(name) = path.strip_prefix("~/") {
+            let mut mounts = from_root.match_indices('/').map(|(end, _)| &from_root[..end]);
+            return mounts.any(|mount| is_path_at(&format!("{mount}/{name}"), &from_root));
+        }
+
         let deepest = if self.is_for_proof { &namespace } else { &self.user_namespace };
         let mut logins = possible_logins(pod_namespace, deepest);
         logins.push(self.user_namespace.clone());

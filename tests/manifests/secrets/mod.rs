@@ -6,6 +6,7 @@ mod leak;
 mod proof_pods;
 mod proofs;
 mod states;
+mod store;
 mod verdicts;
 
 testbed::cases! {
@@ -16,6 +17,7 @@ testbed::cases! {
     #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
     #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
+    #[slow] Cluster: one_manifest_reads_each_store = store::each,
     #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: secrets_reports_each_state = states::each,
 }

@@ -7,6 +7,7 @@ mod objects;
 mod prometheus;
 mod refresh;
 mod situations;
+mod unwritten;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -25,6 +26,8 @@ testbed::cases! {
     #[slow] Cluster: watcher_alerts_name_each_bad_workload = alerts::name_each_workload,
     #[pages(PAGE)]
     #[slow] Cluster: watcher_refreshes_exactly_the_old_sidecars = refresh::exactly_once,
+    #[pages(PAGE)]
+    #[slow] Cluster: unwritten_value_alerts_and_restarts_nothing = unwritten::stops_the_restart,
     ApiServer: watcher_may_change_only_the_annotation = guard::holds,
     NoServer: watcher_shares_nothing_with_the_controller = objects::are_its_own,
     NoServer: watcher_values_get_one_clear_line = objects::bad_values,

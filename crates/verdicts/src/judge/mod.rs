@@ -55,6 +55,20 @@ impl Pod {
             verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
         }
 
+        // A warning names no secret, so it counts for each selected pod.
+        if selection.includes_all() || !verdicts.is_empty() {
+            verdicts.extend(self.warnings.iter().cloned());
+        }
+
+        // A new pod would fail like the sidecar, whichever of its secrets has changed.
+        if self.summary().sources.iter().any(|secret| secret.failure.is_some()) {
+            for verdict in verdicts.iter_mut().filter(|verdict| verdict.state == State::Outdated) {
+                if verdict.advice == Some(Advice::Restart) {
+                    verdict.advice = Some(Advice::SidecarLog);
+                }
+            }
+        }
+
         verdicts
     }
 
@@ -257,6 +271,11 @@ impl SourceInPod<'_> {
 
         match in_vault {
             Ok(latest) if *latest == own => self.answers.unless_cached(self.answer.by_pin(self.source)),
+            // The pod counts only in its worst state, so this verdict must not hide the failure.
+            Ok(latest) if let Some(why) = &secret.failure => {
+                let detail = format!("{}, but {why}", has_older(name, Some(own.number), Some(*latest)));
+                Verdict::new(State::Outdated, detail, advice)
+            }
             // The sidecar will soon know whether a value differs. A new label would then restart the alert's wait.
             Ok(latest) if advice != Advice::Restart && !self.pod.has_long_refresh_interval => {
                 Verdict::new(State::Outdated, has_older(name, Some(own.number), Some(*latest)), advice)

@@ -4,7 +4,9 @@ mod hand_written;
 mod pairs;
 mod proof;
 mod selection;
+mod store;
 mod watcher;
+mod wrong_values;
 
 use references::summary::Version;
 use serde_json::{Value, json};

@@ -25,7 +25,7 @@ fn refresh(object: &Value, secrets: &[Value], answers: &Answers) -> Option<Strin
     with_log(object, secrets).wanted_refresh(&Selection::default(), answers)
 }
 
-fn status(object: &Value, secrets: &[Value], answers: &Answers, earlier: Option<&Status>) -> Status {
+pub(super) fn status(object: &Value, secrets: &[Value], answers: &Answers, earlier: Option<&Status>) -> Status {
     let times = Times { now_seconds: NOW, changed_seconds: None };
 
     with_log(object, secrets).status(&Selection::default(), answers, times, earlier).unwrap()
