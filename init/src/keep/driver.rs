@@ -9,7 +9,6 @@ use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-use wire::warning::Warning;
 
 use super::decisions::{Machine, Settings, UNUSABLE_PAUSE};
 use super::events::{Action, Event, Exit, Loss, Notice};
@@ -193,9 +192,6 @@ impl Driver {
     }
 
     fn on_finished(&mut self, finished: Finished) -> Event {
-        for reference in &finished.null_references {
-            self.warnings.add(Warning::NullValue, reference, self.last_step);
-        }
         if finished.is_rolled_back {
             self.warnings.on_rollback(self.last_step);
         }

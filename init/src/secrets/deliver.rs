@@ -20,7 +20,7 @@ use super::read_vault::reader::{Fetched, Reader};
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::write_files::{Volumes, entry_errors};
-use super::wrong_values::{expired_certificates, null_references};
+use super::wrong_values::expired_certificates;
 use crate::clock::{Clocks, FOREVER};
 use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
@@ -272,8 +272,6 @@ fn log_warnings(volumes: &Volumes, answers: &[Fetched]) -> Vec<String> {
     if let Some(files) = volumes.plan.resolved.as_ref().and_then(|resolved| resolved.start_files.as_ref()) {
         all.extend(files.ciphertext.clone().map(|place| (Warning::Ciphertext, place)));
     }
-    let nulls = answers.iter().flat_map(|answer| null_references(&volumes.plan, answer.source, &answer.values));
-    all.extend(nulls.map(|reference| (Warning::NullValue, reference)));
 
     for answer in answers {
         let expired = expired_certificates(&volumes.plan, answer.source, &answer.values, clock::now());

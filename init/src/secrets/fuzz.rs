@@ -1,9 +1,13 @@
-//! Fuzz targets for the lines of a plan, and for the values of variables.
+//! Fuzz targets for the lines of a plan, the keys of a secret, and the values of variables.
+
+use std::collections::BTreeMap;
 
 use references::line::{Target, is_file_name};
+use serde_json::value::RawValue;
 
 use super::certificates::pkcs12;
 use super::plan::tests::lines::plan;
+use super::read_vault::values::Values;
 use super::write_files::env_file;
 
 #[test]
@@ -34,6 +38,30 @@ fn secret_env() {
             let Target::Variable { container, name } = entry.target else { unreachable!() };
             assert!(is_file_name(&env_file::file_name(&container)) && entry.key.is_some());
             assert!(!name.contains(|c: char| "='#".contains(c) || !c.is_ascii_graphic()));
+        }
+        Some(())
+    });
+}
+
+#[test]
+fn keys_of_a_secret() {
+    fn members(json: &str) -> Option<BTreeMap<String, &str>> {
+        let members: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+        Some(members.into_iter().map(|(name, value)| (name, value.get())).collect())
+    }
+
+    let seed = r#"{"z":1.10, "a\u003c" : "\\\":{","o":{"n":null,"p":{"a.b":"}"}},"l":[{"z":2}],"n":null,"z":"null"}"#;
+    fuzzing::text(&[seed], |text| {
+        let values = Values::parse(text)?;
+        let expected = members(text.trim_ascii()).unwrap();
+        let with_value = expected.iter().filter(|(_, json)| **json != "null").map(|(name, _)| name.as_str());
+        assert!(values.keys.names().eq(with_value));
+
+        for key in expected.keys().map(String::as_str).chain(["o.n", "o.p", "o.p.a.b", "o.z", "l.z"]) {
+            let json = references::key::find(text.trim_ascii(), key, |object, name| members(object)?.remove(name));
+            let as_written = |json: &str| serde_json::from_str(json).unwrap_or_else(|_| json.to_owned());
+            assert_eq!(values.get(key).as_deref(), json.filter(|json| *json != "null").map(as_written).as_ref());
+            assert_eq!(values.keys.is_null(key), json == Some("null"));
         }
         Some(())
     });

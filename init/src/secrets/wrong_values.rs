@@ -5,26 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use references::certificate::CERTIFICATE;
 use references::encode;
-use references::line::Format;
 
 use super::certificates::expiry_seconds;
 use super::plan::{Entry, Plan};
 use super::read_vault::values::Values;
 use super::write_files::decode;
-
-/// Returns `PATH#KEY` for each key of this source that reaches the application as the text `null`.
-pub(crate) fn null_references(plan: &Plan, source: usize, values: &Values) -> BTreeSet<String> {
-    let mut keys = Vec::new();
-    for Entry { key, options, .. } in plan.entries.iter().filter(|entry| entry.source == source) {
-        match key {
-            Some(key) => keys.extend(values.is_null(key).then_some(key)),
-            None if options.format == Some(Format::Json) || options.takes_certificate() => {}
-            None => keys.extend(&values.null_keys),
-        }
-    }
-
-    keys.into_iter().map(|key| format!("{}#{}", plan.sources[source], encode(key))).collect()
-}
 
 /// Returns `PATH#KEY` for each key of this source that gives the application an expired certificate.
 pub(crate) fn expired_certificates(plan: &Plan, source: usize, values: &Values, now: Timestamp) -> BTreeSet<String> {
@@ -42,15 +27,12 @@ pub(super) fn stored_certificates(plan: &Plan, source: usize, values: &Values) -
 
     let mut found = BTreeMap::new();
     for entry in plan.entries.iter().filter(|entry| entry.source == source) {
-        let keys = match &entry.key {
-            Some(key) => vec![key.as_str()],
-            None if entry.options.takes_certificate() => vec![CERTIFICATE],
-            None => values.keys.keys().map(String::as_str).collect(),
-        };
+        let only_key = entry.key.as_deref().or(entry.options.takes_certificate().then_some(CERTIFICATE));
+        let all_keys = values.keys.names().take_while(|_| only_key.is_none());
 
-        for key in keys {
-            if let Some(expiry) = certificate_expiry(entry, key, values) {
-                found.insert(format!("{}#{}", plan.sources[source], encode(key)), expiry);
+        for key in all_keys.chain(only_key.map(Into::into)) {
+            if let Some(expiry) = certificate_expiry(entry, &key, values) {
+                found.insert(format!("{}#{}", plan.sources[source], encode(&key)), expiry);
             }
         }
     }

@@ -19,6 +19,7 @@ mod keep_secrets;
 mod keep_start;
 mod login;
 mod named_vault;
+mod null_values;
 mod objects;
 mod on_change;
 mod other_containers;

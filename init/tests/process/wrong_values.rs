@@ -6,37 +6,6 @@ use crate::support::harness::sandboxed_test;
 use crate::support::rig::{ACCEPTED, KV_FILE, OFTEN, Rig, answer};
 use crate::support::secrets::{SecretVolumes, engines, kv};
 
-fn with_null() -> Answer {
-    Answer::Json(200, r#"{"data":{"data":{"k":null,"word":"null"},"metadata":{"version":2}}}"#.into())
-}
-
-sandboxed_test!(null_as_text_gets_a_warning, async {
-    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { with_null() } else { engines(path) }).await;
-    for (line, is_warned) in [
-        ("a=kv/a#k", true),
-        ("a/=kv/a", true),
-        ("a=kv/a format=env", true),
-        ("a=kv/a format=json", false),
-        ("a=kv/a#word", false),
-    ] {
-        let end = SecretVolumes::new().deliver(&vault, line).await;
-        assert_eq!(end.code, Some(0), "{}", end.log);
-        assert_eq!(end.message.ends_with("\nnull-value=kv/a#k"), is_warned, "{line}: {}", end.message);
-        assert_eq!(end.log.contains("kv/a#k is null in Vault"), is_warned, "{line}: {}", end.log);
-    }
-});
-
-sandboxed_test!(keep_warns_once_of_a_new_null, async {
-    let rig =
-        Rig::with(|path, n, value| if path == "kv/data/a" && n > 0 { with_null() } else { answer(path, n, value) })
-            .await;
-    let keep = rig.start(&[KV_FILE, OFTEN]).await;
-    assert_eq!(rig.controller.report(ACCEPTED).await, "null-value");
-    rig.vault.wait_until(|| rig.reads("kv/data/a") > 3).await;
-    assert_eq!(keep.stop().await.log.matches("kv/a#k is null in Vault").count(), 1);
-    assert_eq!(rig.volumes.file("a"), "null");
-});
-
 sandboxed_test!(keep_leaves_the_files_and_names_the_key, async {
     let rig = Rig::with(
         |path, n, value| if path == "kv/data/a" && value == 1 { kv("CANARY$X") } else { answer(path, n, value) },
@@ -67,13 +36,13 @@ sandboxed_test!(advice_for_a_denial_starts_with_the_spelling, async {
 });
 
 sandboxed_test!(key_with_dots_follows_objects, async {
-    const DATA: &str = r#"{"a.b":"whole","a":{"b":"hidden","c":{"tls.crt":"x\ny"},"n":12345678901234567890123,"null":null},
+    const DATA: &str = r#"{"a.b":"whole","a":{"b":"hidden","c":{"tls.crt":"x\ny"},"n":12345678901234567890123},
         "text":"{\"b\":1}","list":[{"b":1}]}"#;
     let secret = || Answer::Json(200, format!(r#"{{"data":{DATA}}}"#));
     let vault = FakeVault::start(move |path, _| if path == "old/a" { secret() } else { engines(path) }).await;
     let volumes = SecretVolumes::new();
-    let end = volumes.deliver(&vault, "1=old/a#a.b\n2=old/a#a.c.tls.crt\n3=old/a#a.n\n4=old/a#a.null").await;
-    assert!(end.message.ends_with("\nnull-value=old/a#a.null"), "{}", end.message);
+    let end = volumes.deliver(&vault, "1=old/a#a.b\n2=old/a#a.c.tls.crt\n3=old/a#a.n").await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
     assert_eq!(["1", "2", "3"].map(|name| volumes.file(name)), ["whole", "x\ny", "12345678901234567890123"]);
     for key in ["a.typo", "text.b", "list.0.b"] {
         let volumes = SecretVolumes::new();

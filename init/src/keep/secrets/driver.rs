@@ -33,8 +33,6 @@ pub(crate) struct Finished {
     /// The files of the source already had its values, and no other file was touched.
     pub(crate) is_unchanged: bool,
     pub(crate) is_rolled_back: bool,
-    /// The secret has changed, and these references are `null`.
-    pub(crate) null_references: BTreeSet<String>,
     pub(crate) expired_certificates: BTreeSet<String>,
     pub(crate) refused_value: Option<RefusedValue>,
 }
@@ -46,7 +44,6 @@ impl Finished {
             observation: None,
             is_unchanged: false,
             is_rolled_back: false,
-            null_references: BTreeSet::new(),
             expired_certificates: BTreeSet::new(),
             refused_value: None,
         }
@@ -155,7 +152,6 @@ impl SecretDriver {
                 is_written,
                 is_unchanged,
                 observation,
-                null_references,
                 expired_certificates,
                 refused_value,
             } => {
@@ -174,7 +170,6 @@ impl SecretDriver {
                     observation,
                     is_unchanged,
                     is_rolled_back,
-                    null_references,
                     expired_certificates,
                     refused_value: refused_value.map(|refused| *refused),
                 }

@@ -21,7 +21,7 @@ use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
 use crate::secrets::write_files::{Unchanged, Volumes};
-use crate::secrets::wrong_values::{expired_certificates, null_references};
+use crate::secrets::wrong_values::expired_certificates;
 use crate::vault::VaultError;
 use crate::{clock, log};
 
@@ -51,7 +51,6 @@ pub(super) enum Completed {
         is_written: bool,
         is_unchanged: bool,
         observation: Option<Observation>,
-        null_references: BTreeSet<String>,
         expired_certificates: BTreeSet<String>,
         refused_value: Option<Box<RefusedValue>>,
     },
@@ -88,7 +87,6 @@ impl Shared {
 
         let unchanged = if self.round.add_read(id) { self.volumes.unchanged(id, &values) } else { None };
         let is_unchanged = unchanged.is_some();
-        let null_references = if is_unchanged { BTreeSet::new() } else { self.new_null_references(id, &values) };
 
         let written = match unchanged {
             Some(unchanged) => Ok(self.record_unchanged(id, unchanged, origin, expires, needs_restart)),
@@ -113,7 +111,6 @@ impl Shared {
             is_written: written.is_ok(),
             is_unchanged,
             observation: written.ok().flatten(),
-            null_references,
         })
     }
 
@@ -122,13 +119,6 @@ impl Shared {
         let Some((last, new)) = self.histories.version(id).zip(values.version) else { return false };
 
         new.number <= last.number && new.created_micros > last.created_micros
-    }
-
-    /// A secret that the files already have needs no second warning.
-    fn new_null_references(&self, id: SourceId, values: &Values) -> BTreeSet<String> {
-        let references = null_references(&self.plan, id, values);
-        let is_new = || self.volumes.compare(id, values).is_ok_and(|comparison| comparison.new != comparison.current);
-        if !references.is_empty() && is_new() { references } else { BTreeSet::new() }
     }
 
     fn record_unchanged(

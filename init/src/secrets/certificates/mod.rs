@@ -63,26 +63,27 @@ pub(super) fn expiry_seconds(value: &str) -> Option<i64> {
 }
 
 /// A certificate with its issuers and its private key.
-pub(crate) struct Identity<'a> {
+pub(crate) struct Identity {
     chain: Chain,
     key: Zeroizing<PrivateKeyDer<'static>>,
-    key_pem: &'a str,
+    key_pem: Zeroizing<String>,
 }
 
-impl<'a> Identity<'a> {
-    pub(super) fn of(values: &'a Values, now: Timestamp) -> Result<Self, CertificateError> {
+impl Identity {
+    pub(super) fn of(values: &Values, now: Timestamp) -> Result<Self, CertificateError> {
         let needed = |name| values.keys.get(name).ok_or(CertificateError::MissingKey(name));
         let mut certificates = Certificate::parse_all(needed(CERTIFICATE)?.as_bytes())?;
         let key_pem = needed(PRIVATE_KEY)?;
 
         for name in ["ca_chain", "issuing_ca"] {
+            // `jq -r` prints the word for a missing chain.
             let issuers = values.keys.get(name).filter(|text| !matches!(text.trim(), "" | "null" | "[]"));
             if let Some(issuers) = issuers {
                 certificates.extend(Certificate::parse_all(issuers.as_bytes())?);
             }
         }
 
-        let key = PrivateKeyDer::from_pem_slice(chain::normalized(key_pem).as_bytes());
+        let key = PrivateKeyDer::from_pem_slice(chain::normalized(&key_pem).as_bytes());
         let key = Zeroizing::new(key.map_err(|_| CertificateError::InvalidKey)?);
         let identity = Self { chain: Chain::new(certificates, now)?, key, key_pem };
         if identity.has_other_key() { Err(CertificateError::OtherKey) } else { Ok(identity) }
@@ -106,7 +107,7 @@ impl<'a> Identity<'a> {
 
     /// As with cert-manager, there is no `ca.crt` if no issuer is known.
     pub(super) fn tls_files(&self) -> Vec<(&'static str, Content)> {
-        let key = chain::normalized(self.key_pem);
+        let key = chain::normalized(&self.key_pem);
         let files = [
             ("tls.crt", pem(&self.chain.without_roots())),
             (KEY_FILE, key.to_string()),

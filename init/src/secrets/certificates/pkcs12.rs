@@ -22,7 +22,7 @@ const ITERATIONS: u32 = 1_000;
 /// A store that another container has put into the volume must not keep the sidecar busy. Ours needs less than half.
 const READ_ITERATIONS_MAX: u64 = 10 * ITERATIONS as u64;
 
-pub(crate) fn keystore(identity: &Identity<'_>) -> Result<Content, CertificateError> {
+pub(crate) fn keystore(identity: &Identity) -> Result<Content, CertificateError> {
     let key = as_pkcs8(identity).and_then(|der| PrivateKey::from_der(&der).ok()).ok_or(CertificateError::InvalidKey)?;
     let path = identity.chain.one_path().into_iter().map(entry).collect::<Result<Vec<_>, _>>()?;
     let mut store = KeyStore::new();
@@ -50,7 +50,7 @@ pub(crate) fn certificates_in(store: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Vault sends PKCS#1 or SEC1 by default. PKCS#8 adds the algorithm, which is that of the certificate's public key.
-fn as_pkcs8(identity: &Identity<'_>) -> Option<Content> {
+fn as_pkcs8(identity: &Identity) -> Option<Content> {
     let der = identity.key.secret_der();
     if matches!(*identity.key, PrivateKeyDer::Pkcs8(_)) {
         return Some(der.to_vec().into());

@@ -49,7 +49,7 @@ fn der(pem: &[&str]) -> Option<Vec<u8>> {
     Some(Certificate::parse_all(pem.concat().as_bytes()).unwrap().iter().flat_map(|one| one.der.to_vec()).collect())
 }
 
-fn texts(identity: &Identity<'_>) -> Vec<String> {
+fn texts(identity: &Identity) -> Vec<String> {
     identity.tls_files().iter().map(|(_, content)| String::from_utf8(content.to_vec()).unwrap()).collect()
 }
 

@@ -2,21 +2,26 @@
 //!
 //! `serde_json::Value` would round big numbers. No function returns the parser's error, which may quote the content.
 
-use std::collections::BTreeMap;
-
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
+use super::index::{Index, ROOT, value_at};
+
 /// The members of an object, with their values as JSON.
-pub(super) struct Object<'a>(pub(super) BTreeMap<String, &'a RawValue>);
+pub(super) struct Object<'a> {
+    text: &'a str,
+    index: Index,
+}
 
 impl<'a> Object<'a> {
     pub(super) fn parse(text: &'a str) -> Option<Self> {
-        serde_json::from_str(text).ok().map(Self)
+        let text = text.trim_ascii();
+
+        Some(Self { text, index: Index::new(text, 1)? })
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&'a str> {
-        self.0.get(name).map(|value| value.get())
+        Some(value_at(self.text, self.index.find(self.text, ROOT, name)?))
     }
 
     pub(super) fn object(&self, name: &str) -> Option<Self> {

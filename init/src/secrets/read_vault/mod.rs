@@ -1,7 +1,9 @@
 //! Reads the sources of a plan from Vault: one with `source.rs`, or all side by side with `reader.rs`.
 
 mod error;
+mod index;
 mod json;
+mod keys;
 pub(crate) mod lifetime;
 mod mounts;
 pub(crate) mod reader;

@@ -144,7 +144,7 @@ impl Reader {
 
         match answer {
             Ok(answer) => {
-                self.answer_bytes += answer.values.json.len();
+                self.answer_bytes += answer.values.keys.json().len();
                 self.answers.push(answer);
             }
             Err(error) => self.failures.push((source, error)),

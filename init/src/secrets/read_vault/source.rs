@@ -41,7 +41,7 @@ pub(crate) async fn read(
 
             let serial = answer.values.keys.get("serial_number").filter(|_| request.issues);
             let status_path =
-                serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(serial)));
+                serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(&serial)));
             Ok((
                 Values { mount: mount.accessor, status_path, read_seconds: vault.asked_seconds, ..answer.values },
                 answer.lifetime,

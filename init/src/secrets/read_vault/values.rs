@@ -1,11 +1,10 @@
 //! The values of one secret, as they are written. They are wiped when dropped.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use references::summary::Version;
 use zeroize::Zeroizing;
 
-use super::json::{self, Object};
+use super::json;
+use super::keys::Keys;
 
 /// The seconds until the rotation of a static role.
 pub(crate) const COUNTDOWN: &str = "ttl";
@@ -14,12 +13,7 @@ const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";
 const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
 
 pub(crate) struct Values {
-    /// The whole secret, as Vault sent it.
-    pub(crate) json: Zeroizing<String>,
-    /// The content of a string, or the JSON of any other value.
-    pub(crate) keys: BTreeMap<String, Zeroizing<String>>,
-    /// These keys have the JSON value `null`, and not a string with that word.
-    pub(crate) null_keys: BTreeSet<String>,
+    pub(crate) keys: Keys,
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
     /// Only KV version 2 has it.
@@ -37,18 +31,8 @@ pub(crate) struct Values {
 impl Values {
     /// `None`: `text` is not a JSON object.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let mut keys = BTreeMap::new();
-        let mut null_keys = BTreeSet::new();
-        for (key, value) in Object::parse(text)?.0 {
-            let value = value.get();
-            null_keys.extend((value == "null").then(|| key.clone()));
-            keys.insert(key, as_written(value)?);
-        }
-
         Some(Self {
-            json: text.to_owned().into(),
-            keys,
-            null_keys,
+            keys: Keys::parse(text)?,
             counts_down: false,
             version: None,
             mount: None,
@@ -59,40 +43,24 @@ impl Values {
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<Zeroizing<String>> {
-        self.keys.get(key).cloned().or_else(|| as_written(self.nested(key)?))
-    }
-
-    pub(crate) fn is_null(&self, key: &str) -> bool {
-        if self.keys.contains_key(key) { self.null_keys.contains(key) } else { self.nested(key) == Some("null") }
-    }
-
-    fn nested(&self, key: &str) -> Option<&str> {
-        references::key::find(self.json.as_str(), key, |object, name| Object::parse(object)?.get(name))
-    }
-
-    pub(crate) fn parts(&self) -> Vec<(&str, &[u8])> {
-        self.keys.iter().map(|(key, value)| (key.as_str(), value.as_bytes())).collect()
+        self.keys.get(key)
     }
 
     /// For an issued certificate. TLS servers read a chain as PEM and not as a JSON list, and most of them expect it in
     /// one file with the certificate.
     pub(crate) fn add_chains(&mut self) {
-        let issuers = self.keys.get("ca_chain").map(|list| json::strings(list)).unwrap_or_default();
+        let issuers = self.keys.get("ca_chain").map(|list| json::strings(&list)).unwrap_or_default();
         let chain: Vec<&str> = issuers.iter().flat_map(|pem| [pem.trim_end(), "\n"]).collect();
         let chain = chain.concat();
         if let Some(certificate) = self.keys.get("certificate") {
-            let full_chain = Zeroizing::new([first_certificate(certificate).trim_end(), "\n", &chain].concat());
-            self.keys.insert("full_chain".to_owned(), full_chain);
+            let full_chain = Zeroizing::new([first_certificate(&certificate).trim_end(), "\n", &chain].concat());
+            self.keys.insert("full_chain", &full_chain);
         }
 
         if !chain.is_empty() {
-            self.keys.insert("ca_chain".to_owned(), chain.into());
+            self.keys.insert("ca_chain", &chain);
         }
     }
-}
-
-fn as_written(json: &str) -> Option<Zeroizing<String>> {
-    if json.starts_with('"') { json::string(json) } else { Some(json.to_owned().into()) }
 }
 
 /// With format=pem_bundle, Vault's `certificate` also has the private key and the issuers.
@@ -117,15 +85,14 @@ mod tests {
             ("big", "123456789012345678901234567890"),
             ("f", "1.10"),
             ("b", "false"),
-            ("n", "null"),
             ("l", r#"[1,"]"]"#),
             ("o", r#"{"a":{}}"#),
             ("", ""),
         ] {
-            assert_eq!(*values.keys[key], value);
+            assert_eq!(*values.get(key).unwrap(), value);
         }
 
-        assert_eq!(values.keys.len(), 8);
+        assert_eq!(values.keys.names().count(), 7);
     }
 
     #[test]
@@ -142,7 +109,7 @@ mod tests {
         let text = serde_json::json!({"certificate": bundle, "ca_chain": [issuer]}).to_string();
         let mut values = Values::parse(&text).unwrap();
         values.add_chains();
-        assert_eq!(*values.keys["full_chain"], format!("{leaf}\n{issuer}\n"));
+        assert_eq!(*values.get("full_chain").unwrap(), format!("{leaf}\n{issuer}\n"));
     }
 
     #[test]
@@ -150,10 +117,8 @@ mod tests {
         let text = r#"{"certificate":"LEAF","ca_chain":["ISSUER","ROOT\n"]}"#;
         let mut values = Values::parse(text).unwrap();
         values.add_chains();
-        assert_eq!(
-            [&*values.keys["ca_chain"], &*values.keys["full_chain"]],
-            ["ISSUER\nROOT\n", "LEAF\nISSUER\nROOT\n"]
-        );
-        assert_eq!([&*values.keys["certificate"], &*values.json], ["LEAF", text]);
+        let all: Vec<_> = values.keys.iter().map(|(key, value)| format!("{key}={}", *value)).collect();
+        assert_eq!(all, ["ca_chain=ISSUER\nROOT\n", "certificate=LEAF", "full_chain=LEAF\nISSUER\nROOT\n"]);
+        assert_eq!(values.keys.json(), text);
     }
 }

@@ -12,7 +12,7 @@ use super::format;
 use crate::secrets::certificates::pkcs12;
 use crate::secrets::plan::Entry;
 use crate::secrets::read_vault::values::Values;
-use crate::secrets::tree::FILES_MAX;
+use crate::secrets::tree::{FILES_MAX, TOTAL_BYTES_MAX};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -25,28 +25,41 @@ const KEYS_BYTES_MAX: usize = 600;
 pub(super) type Content = Zeroizing<Vec<u8>>;
 
 /// Each content has its name in a directory, or an empty name.
-pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(&'a str, Content)>, String> {
+pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(Cow<'a, str>, Content)>, String> {
     if let Some(format) = entry.options.format {
-        return format::write(format, values).map_err(|why| why.to_string());
+        let files = format::write(format, values).map_err(|why| why.to_string())?;
+        return Ok(files.into_iter().map(|(name, content)| (name.into(), content)).collect());
     }
 
     if let Some(key) = &entry.key {
         let value = values.get(key).ok_or_else(|| missing_key(key, values))?;
-        return Ok(vec![("", convert(entry, "", value.as_bytes())?)]);
+        return Ok(vec![("".into(), convert(entry, "", value.as_bytes())?)]);
     }
-    if values.keys.is_empty() {
-        return Err("the secret has no keys. Add one".to_owned());
+    if values.keys.names().next().is_none() {
+        return Err("the secret has no keys, or all are null. Add a key with a value".to_owned());
     }
 
-    if let Some(key) = values.keys.keys().find(|key| !is_file_name(key)) {
+    if let Some(key) = values.keys.names().find(|key| !is_file_name(key)) {
         return Err(format!(
             "the key {:?} is not a valid file name. Rename it, write each key with NAME=PATH#KEY, or use format=json",
-            shorten(key)
+            shorten(&key)
         ));
     }
 
-    // The caller refuses one file too many, so the others need no conversion.
-    values.parts().into_iter().take(FILES_MAX + 1).map(|(key, value)| Ok((key, convert(entry, key, value)?))).collect()
+    let mut files = Vec::new();
+    let mut bytes = 0;
+    for (key, value) in values.keys.iter() {
+        let content = convert(entry, &key, value.as_bytes())?;
+        bytes += content.len();
+        files.push((key, content));
+
+        // The caller refuses this, so the other keys need no conversion.
+        if files.len() > FILES_MAX || bytes > TOTAL_BYTES_MAX {
+            break;
+        }
+    }
+
+    Ok(files)
 }
 
 /// Two contents of an entry mean the same to the application if these bytes are equal.
@@ -56,11 +69,15 @@ pub(super) fn comparable<'a>(entry: &Entry, content: &'a [u8]) -> Cow<'a, [u8]> 
 }
 
 fn missing_key(key: &str, values: &Values) -> String {
+    if values.keys.is_null(key) {
+        return "the key is null in Vault. Give it a value, or remove the reference".to_owned();
+    }
+
     let remedy = if key.contains('#') {
         "For a version, write PATH?version=3#KEY".to_owned()
-    } else if values.keys.keys().any(|other| starts_with_word(key, other)) {
+    } else if key.match_indices([',', ';', ':', '@', '/']).any(|(end, _)| values.keys.contains(&key[..end])) {
         "If text follows the key, write ${vault:PATH#KEY}".to_owned()
-    } else if key.split_once('.').is_some_and(|(first, _)| values.keys.contains_key(first)) {
+    } else if key.split_once('.').is_some_and(|(first, _)| values.keys.contains(first)) {
         "Check the names after the dot. A dot follows an object, but not a list or a string that contains JSON"
             .to_owned()
     } else {
@@ -69,13 +86,10 @@ fn missing_key(key: &str, values: &Values) -> String {
     format!("the secret has no such key. {remedy}")
 }
 
-fn starts_with_word(text: &str, word: &str) -> bool {
-    text.strip_prefix(word).is_some_and(|rest| rest.starts_with([',', ';', ':', '@', '/']))
-}
-
 /// The names are encoded as in a reference.
 fn key_names(values: &Values) -> String {
-    let names: Vec<_> = values.keys.keys().map(|key| encode(key).to_string()).collect();
+    // Each name takes at least one byte, so no more are shown.
+    let names: Vec<_> = values.keys.names().take(KEYS_BYTES_MAX).map(|key| encode(&key).to_string()).collect();
     if names.is_empty() { "it has none".to_owned() } else { shorten(&names.join(", ")) }
 }
 

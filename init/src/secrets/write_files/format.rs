@@ -7,6 +7,7 @@ use zeroize::Zeroizing;
 use crate::clock;
 use crate::secrets::certificates::{CertificateError, Identity, pkcs12};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
+use crate::secrets::tree::TOTAL_BYTES_MAX;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FormatError {
@@ -17,6 +18,8 @@ pub(super) enum FormatError {
     Name(String),
     #[error("the value of the key {0} contains NUL, which no variable can hold. Use format=json")]
     Nul(String),
+    #[error("the file has more than {} MiB. Use format=json", TOTAL_BYTES_MAX >> 20)]
+    TooLarge,
     #[error(transparent)]
     Certificate(#[from] CertificateError),
 }
@@ -24,26 +27,68 @@ pub(super) enum FormatError {
 /// How much of a key an error shows, so that the remedy fits into the log line.
 const KEY_CHARS_MAX: usize = 200;
 
+/// How much of a value is escaped at once. Escapes make it up to six times as long.
+const PIECE_BYTES_MAX: usize = 16 << 10;
+
 /// Each has its name in the line's directory. A single file has an empty name.
 type Files = Vec<(&'static str, Zeroizing<Vec<u8>>)>;
 
 pub(super) fn write(format: Format, values: &Values) -> Result<Files, FormatError> {
-    // With the countdown, each read would change the file.
-    let pairs = values.keys.iter().filter(|(key, _)| !values.counts_down || *key != COUNTDOWN);
-    let text = match format {
-        Format::Json => values.json.to_string(),
-        Format::Env => pairs.map(|(key, value)| assignment(key, value)).collect::<Result<String, _>>()?,
-        Format::Export => pairs
-            .map(|(key, value)| Ok(format!("export {}", assignment(key, value)?)))
-            .collect::<Result<_, FormatError>>()?,
-        Format::Properties => pairs.map(|(key, value)| properties(key) + "=" + &properties(value) + "\n").collect(),
+    let content = match format {
+        Format::Json => values.keys.json().as_bytes().to_vec().into(),
+        Format::Env | Format::Export | Format::Properties => lines(format, values)?,
         Format::Tls => return Ok(Identity::of(values, clock::now())?.tls_files()),
-        Format::Pkcs12 => return Ok(vec![("", pkcs12::keystore(&Identity::of(values, clock::now())?)?)]),
+        Format::Pkcs12 => pkcs12::keystore(&Identity::of(values, clock::now())?)?,
     };
-    Ok(vec![("", text.into_bytes().into())])
+    Ok(vec![("", content)])
 }
 
-fn assignment(key: &str, value: &str) -> Result<String, FormatError> {
+/// Counts the bytes first. A buffer that grows would need up to three times the memory of the file.
+fn lines(format: Format, values: &Values) -> Result<Zeroizing<Vec<u8>>, FormatError> {
+    let mut bytes = 0;
+    write_lines(format, values, &mut |text| bytes += text.len())?;
+    if bytes > TOTAL_BYTES_MAX {
+        return Err(FormatError::TooLarge);
+    }
+
+    let mut content = Zeroizing::new(Vec::with_capacity(bytes));
+    write_lines(format, values, &mut |text| content.extend_from_slice(text.as_bytes()))?;
+    Ok(content)
+}
+
+fn write_lines(format: Format, values: &Values, write: &mut dyn FnMut(&str)) -> Result<(), FormatError> {
+    // With the countdown, each read would change the file.
+    for (key, value) in values.keys.iter().filter(|(key, _)| !values.counts_down || key != COUNTDOWN) {
+        if format == Format::Properties {
+            pieces(&key).for_each(|piece| write(&properties(piece)));
+            write("=");
+            pieces(&value).for_each(|piece| write(&properties(piece)));
+            write("\n");
+            continue;
+        }
+
+        check_variable(&key, &value)?;
+        if format == Format::Export {
+            write("export ");
+        }
+        write(&key);
+        write("='");
+        pieces(&value).for_each(|piece| write(&piece.replace('\'', r"'\''")));
+        write("'\n");
+    }
+
+    Ok(())
+}
+
+fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let piece;
+        (piece, text) = text.split_at(text.floor_char_boundary(PIECE_BYTES_MAX));
+        (!piece.is_empty()).then_some(piece)
+    })
+}
+
+fn check_variable(key: &str, value: &str) -> Result<(), FormatError> {
     let shown = || key.chars().take(KEY_CHARS_MAX).collect();
     let is_name = key.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
@@ -54,7 +99,7 @@ fn assignment(key: &str, value: &str) -> Result<String, FormatError> {
         return Err(FormatError::Nul(shown()));
     }
 
-    Ok(format!("{key}='{}'\n", value.replace('\'', r"'\''")))
+    Ok(())
 }
 
 #[cfg(test)]
@@ -95,6 +140,12 @@ mod tests {
     fn properties_have_one_line_for_each_key() {
         let file = written(Format::Properties, r##"{"db.user":"a\nb=c","#a b":"é"}"##);
         assert_eq!(file.unwrap(), "\\#a\\ b=\\u00e9\ndb.user=a\\nb\\=c\n");
+    }
+
+    #[test]
+    fn long_value_is_escaped_like_a_short_one() {
+        let json = format!(r#"{{"k":"{}"}}"#, "é'".repeat(PIECE_BYTES_MAX));
+        assert_eq!(written(Format::Properties, &json), Ok(format!("k={}\n", r"\u00e9\u0027".repeat(PIECE_BYTES_MAX))));
     }
 
     #[test]

@@ -80,7 +80,7 @@ pub(super) fn is_rendered(plan: &Plan, entry: &Entry, values: &Values, current: 
         return false;
     }
 
-    new.sort_by_key(|(key, _)| *key);
+    new.sort_by(|(a, _), (b, _)| a.cmp(b));
     for ((old_key, old), (new_key, new)) in old.iter().zip(&new) {
         if old_key != new_key || comparable(entry, old) != comparable(entry, new) {
             return false;
@@ -132,19 +132,21 @@ fn refused(plan: &Plan, entry: &Entry, place: &Place, refusal: &Refusal) -> Stri
 /// Whether the files have the whole secret, with an older countdown.
 fn only_counted_down(entry: &Entry, values: &Values, current: &Trees) -> bool {
     let Some(parts) = current.parts(entry).filter(|_| values.counts_down && entry.key.is_none()) else { return false };
-    let new = without_countdown(values.parts());
     match (&entry.target, parts.as_slice()) {
         (Target::File(_), [(_, json)]) => {
             let old = str::from_utf8(json).ok().and_then(Values::parse);
-            old.is_some_and(|old| without_countdown(old.parts()) == new)
+            old.is_some_and(|old| without_countdown(old.keys.iter()).eq(without_countdown(values.keys.iter())))
         }
-        _ => without_countdown(parts) == new,
+        _ => {
+            let new = values.keys.iter().map(|(key, value)| (key, Content::new(value.as_bytes().to_vec())));
+            let old = parts.iter().map(|(key, value)| ((*key).into(), Content::new(value.to_vec())));
+            without_countdown(old).eq(without_countdown(new))
+        }
     }
 }
 
-fn without_countdown(mut parts: Parts<'_>) -> Parts<'_> {
-    parts.retain(|(key, _)| *key != COUNTDOWN);
-    parts
+fn without_countdown<K: AsRef<str>, V>(parts: impl Iterator<Item = (K, V)>) -> impl Iterator<Item = (K, V)> {
+    parts.filter(|(key, _)| key.as_ref() != COUNTDOWN)
 }
 
 pub(super) fn current_templates<'a>(resolved: &'a Resolved, edits: &'a Edits) -> Vec<&'a Template> {
@@ -192,7 +194,7 @@ impl<'a> Output<'a> {
         for (key, new) in placed_contents(self.plan, entry, values)? {
             let is_same = |old: &[u8]| comparable(entry, old) == comparable(entry, &new);
             let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
-            self.add(entry, key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
+            self.add(entry, &key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
         }
 
         Ok(())
