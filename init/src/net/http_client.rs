@@ -25,6 +25,7 @@ use wire::words;
 use zeroize::Zeroizing;
 
 use super::body;
+use super::budget::Reservation;
 use super::endpoint::Endpoint;
 use super::proxy::Proxy;
 
@@ -135,6 +136,8 @@ pub(crate) struct Client {
     connection: Option<Connection>,
     /// A connection that is opened before its first request. The set cancels its task when it is dropped.
     opening: JoinSet<Option<Connection>>,
+    /// It counts the body of the latest response.
+    pub(crate) reservation: Reservation,
 }
 
 impl Client {
@@ -145,7 +148,8 @@ impl Client {
         tls: Option<Arc<ClientConfig>>,
         proxy: Option<(Proxy, Option<Arc<ClientConfig>>)>,
     ) -> Self {
-        Self { endpoint, server_name, tls, proxy, connection: None, opening: JoinSet::new() }
+        let reservation = Reservation::default();
+        Self { endpoint, server_name, tls, proxy, connection: None, opening: JoinSet::new(), reservation }
     }
 
     pub(crate) fn another(&self) -> Self {
@@ -193,13 +197,19 @@ impl Client {
         reply
     }
 
-    async fn exchange(&self, sender: &mut Sender, parts: RequestParts<'_>, deadline: Instant) -> Result<Reply, Error> {
+    async fn exchange(
+        &mut self,
+        sender: &mut Sender,
+        parts: RequestParts<'_>,
+        deadline: Instant,
+    ) -> Result<Reply, Error> {
         let answer_max = parts.answer_max;
         let request = self.request(parts)?;
         let answered = timeout_at(deadline, async {
             let response = sender.send_request(request).await?;
             let (head, body) = response.into_parts();
-            let body = body::read(body, answer_max.unwrap_or(ANSWER_BYTES_MAX), None).await;
+            let limit = answer_max.unwrap_or(ANSWER_BYTES_MAX);
+            let body = body::read_within(body, limit, None, &mut self.reservation).await;
             Ok::<_, hyper::Error>((head, body))
         })
         .await;

@@ -1,6 +1,7 @@
 //! Outgoing connections: addresses, DNS, proxies, TLS and HTTP.
 
 pub(crate) mod body;
+pub(crate) mod budget;
 pub(crate) mod endpoint;
 #[cfg(test)]
 mod fuzz;

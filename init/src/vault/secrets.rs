@@ -7,6 +7,7 @@ use zeroize::Zeroizing;
 
 use super::client::{Call, CallKind, Data, Vault, parse};
 use super::response::VaultError;
+use crate::net::budget::{Budget, Reservation};
 
 pub(crate) struct FailedRead {
     pub(crate) error: VaultError,
@@ -34,6 +35,16 @@ impl Vault {
             }
             Err(failed) => Err(failed.cause.error),
         }
+    }
+
+    /// Each response counts against `budget`, until [`Vault::take_reservation`].
+    pub(crate) fn reserve_from(&mut self, budget: &Budget) {
+        self.client.reservation = budget.reservation();
+    }
+
+    /// Returns the bytes of the latest response.
+    pub(crate) fn take_reservation(&mut self) -> Reservation {
+        std::mem::take(&mut self.client.reservation)
     }
 
     pub(crate) async fn read(

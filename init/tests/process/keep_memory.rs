@@ -13,7 +13,7 @@ use crate::support::secrets::{SecretVolumes, engines, kv};
 const VALUE: &str = "CANARY-value-";
 
 /// The directory of the only child of this process. `/proc` has the IDs of the parent PID namespace.
-fn child() -> PathBuf {
+pub(crate) fn child() -> PathBuf {
     let parent = format!("\nPPid:\t{}\n", std::fs::read_link("/proc/self").unwrap().display());
     let mut processes = std::fs::read_dir("/proc").unwrap().map(|entry| entry.unwrap().path());
     processes

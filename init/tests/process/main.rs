@@ -18,6 +18,7 @@ mod keep_memory;
 mod keep_secrets;
 mod keep_start;
 mod login;
+mod memory_limit;
 mod named_vault;
 mod null_values;
 mod objects;

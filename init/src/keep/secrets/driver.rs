@@ -21,8 +21,10 @@ use crate::files::state_files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::requests::TokenRequest;
 use crate::keep::token::store::TokenStore;
+use crate::net::budget::Budget;
 use crate::secrets::plan::Plan;
 use crate::secrets::read_vault::{Mounts, version};
+use crate::secrets::tree::TOTAL_BYTES_MAX;
 use crate::secrets::write_files::Volumes;
 use crate::{log, variables};
 
@@ -112,8 +114,15 @@ impl SecretDriver {
         }
 
         let round = Round::new(plan.sources.len());
-        let shared =
-            Arc::new(Shared { mounts: mounts.collect(), plan, volumes, histories, round, unreported_writes: 0.into() });
+        let shared = Arc::new(Shared {
+            mounts: mounts.collect(),
+            plan,
+            volumes,
+            histories,
+            round,
+            budget: Budget::new(TOTAL_BYTES_MAX),
+            unreported_writes: 0.into(),
+        });
 
         Ok((
             Self {

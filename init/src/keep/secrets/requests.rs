@@ -15,6 +15,7 @@ use crate::exit::ExitError;
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::Answer;
 use crate::keep::token::requests::{TokenRequest, classify};
+use crate::net::budget::Budget;
 use crate::secrets::history;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
@@ -34,6 +35,8 @@ pub(super) struct Shared {
     pub(super) volumes: Volumes,
     pub(super) histories: Histories,
     pub(super) round: Round,
+    /// For the reads under way. A source has at most one, so all secrets that the init container accepts fit at once.
+    pub(super) budget: Budget,
     /// So many reads have written files, and the driver has not got their results yet.
     pub(super) unreported_writes: AtomicUsize,
     /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
@@ -67,13 +70,14 @@ impl Shared {
     ) -> Result<Completed, Answer> {
         let source = &self.plan.sources[id];
         let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
-        let read = read_vault::read(&mut vault, &request.token.0, source, &self.mounts[id], request.deadline).await;
-        let (mut values, lifetime) = read.map_err(|error| {
+        let token = &request.token.0;
+        let read = read_vault::read(&mut vault, token, source, &self.mounts[id], &self.budget, request.deadline).await;
+        let (mut values, lifetime, _reservation) = read.map_err(|error| {
             log::error(&format!("{} The last files stay.", error.text));
             error.vault.as_ref().map_or(Answer::Refused, classify)
         })?;
         if self.may_have_new_mount(id, &values) {
-            let found = self.mounts[id].current_accessor(&mut vault, &request.token.0, source, request.deadline).await;
+            let found = self.mounts[id].current_accessor(&mut vault, token, source, request.deadline).await;
             values.mount = found.unwrap_or(values.mount);
         }
 

@@ -5,6 +5,7 @@ use references::mount::Engine;
 
 use super::json::Object;
 use super::request::{Mount, RequestError, SecretRequest};
+use crate::secrets::tree::TOTAL_BYTES_MAX;
 use crate::vault::{FailedRead, PREFLIGHT_DENIED, VaultError};
 
 /// Vault answers 500 for these causes, although only an operator can fix them: a role outside of `allowed_roles`, a
@@ -28,11 +29,24 @@ pub(crate) struct ReadError {
     pub(crate) vault: Option<VaultError>,
     /// Vault did not accept the token at all. A standby may not have replicated the login yet.
     pub(super) is_token_refused: bool,
+    /// The response was cut off, because all responses together are too large.
+    pub(super) is_over_budget: bool,
 }
 
 impl ReadError {
     pub(crate) fn new(source: &Source, why: &str) -> Self {
-        Self { text: format!("Cannot read {source}: {why}."), vault: None, is_token_refused: false }
+        Self {
+            text: format!("Cannot read {source}: {why}."),
+            vault: None,
+            is_token_refused: false,
+            is_over_budget: false,
+        }
+    }
+
+    pub(super) fn over_budget(source: &Source) -> Self {
+        let why = format!("the secrets have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20);
+
+        Self { is_over_budget: true, ..Self::new(source, &why) }
     }
 
     /// Whether the reference may be right.

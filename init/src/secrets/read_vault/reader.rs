@@ -19,6 +19,7 @@ use super::values::Values;
 use crate::clock::{Clocks, FOREVER};
 use crate::exit::{Cause, ExitError};
 use crate::log;
+use crate::net::budget::{Budget, Reservation};
 use crate::secrets::plan::Plan;
 use crate::secrets::tree::TOTAL_BYTES_MAX;
 use crate::vault::{GracePeriod, Retries, Secret, Vault, VaultError};
@@ -43,6 +44,7 @@ pub(crate) struct Fetched {
     pub(crate) lifetime: Lifetime,
     /// Just before the request.
     pub(crate) asked: Clocks,
+    _reservation: Reservation,
 }
 
 /// What all requests share.
@@ -50,6 +52,7 @@ struct Shared {
     plan: Arc<Plan>,
     token: Secret,
     mounts: Mounts,
+    budget: Budget,
     deadline: Instant,
     stop: watch::Sender<bool>,
     tries: AtomicUsize,
@@ -62,7 +65,6 @@ pub(crate) struct Reader {
     idle: Vec<Vault>,
     running: JoinSet<(Vault, usize, Result<Fetched, ReadError>)>,
     answers: Vec<Fetched>,
-    answer_bytes: usize,
     /// Each has the index of its source.
     failures: Vec<(usize, ReadError)>,
 }
@@ -76,14 +78,14 @@ impl Reader {
     /// `vault` has the connection of the login, and those of [`open_connections`].
     pub(crate) fn new(plan: Arc<Plan>, vault: Vault, token: Secret, deadline: Instant) -> Self {
         let mounts = Mounts::default();
+        let budget = Budget::new(TOTAL_BYTES_MAX);
         let stop = watch::Sender::new(false);
         Self {
-            shared: Arc::new(Shared { plan, token, mounts, deadline, stop, tries: AtomicUsize::new(0) }),
+            shared: Arc::new(Shared { plan, token, mounts, budget, deadline, stop, tries: AtomicUsize::new(0) }),
             template: vault.another(),
             idle: vault.into_pool(),
             running: JoinSet::new(),
             answers: Vec::new(),
-            answer_bytes: 0,
             failures: Vec::new(),
         }
     }
@@ -143,17 +145,10 @@ impl Reader {
         self.idle.push(vault);
 
         match answer {
-            Ok(answer) => {
-                self.answer_bytes += answer.values.keys.json().len();
-                self.answers.push(answer);
-            }
+            Ok(answer) => self.answers.push(answer),
+            // Further reads could only repeat this error.
+            Err(error) if error.is_over_budget => return Some(Err(ExitError::new(Cause::Secret, error.text))),
             Err(error) => self.failures.push((source, error)),
-        }
-
-        if self.answer_bytes > TOTAL_BYTES_MAX {
-            let why = format!("the secrets have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20);
-            let error = ReadError::new(&self.shared.plan.sources[source], &why);
-            return Some(Err(ExitError::new(Cause::Secret, error.text)));
         }
 
         Some(Ok(()))
@@ -174,8 +169,10 @@ impl Shared {
             self.tries.fetch_add(1, Ordering::Relaxed);
             let asked = Clocks::read();
             let limit = self.deadline.min(Instant::now() + TRY_MAX);
-            let error = match read(vault, &self.token.0, source, &self.mounts, limit).await {
-                Ok((values, lifetime)) => return Ok(Fetched { source: index, values, lifetime, asked }),
+            let error = match read(vault, &self.token.0, source, &self.mounts, &self.budget, limit).await {
+                Ok((values, lifetime, reservation)) => {
+                    return Ok(Fetched { source: index, values, lifetime, asked, _reservation: reservation });
+                }
                 Err(error) => error,
             };
 

@@ -11,25 +11,31 @@ use super::lifetime::Lifetime;
 use super::mounts::Mounts;
 use super::request::{AnswerTime, SecretRequest};
 use super::values::Values;
+use crate::net::budget::{Budget, Reservation};
 use crate::vault::{Vault, VaultError};
 use crate::{clock, log};
 
+/// The caller keeps the reservation for as long as the values. A failed try keeps nothing of the budget.
 pub(crate) async fn read(
     vault: &mut Vault,
     token: &str,
     source: &Source,
     mounts: &Mounts,
+    budget: &Budget,
     deadline: Instant,
-) -> Result<(Values, Lifetime), ReadError> {
+) -> Result<(Values, Lifetime, Reservation), ReadError> {
     let mount = mounts.find(vault, token, source, deadline).await?;
     let request = SecretRequest::new(source, &mount).map_err(|why| ReadError::new(source, &why.to_string()))?;
     let path = format!("{}{}", source.namespace(), encode(&request.path));
+
+    vault.reserve_from(budget);
     let answer = if request.issues {
         let fields: Vec<_> = source.parameters.iter().map(|(name, value)| (&**name, Value::String(value))).collect();
         vault.read(Method::POST, &path, gojson::object(&fields), token, deadline).await
     } else {
         vault.read(Method::GET, &(path + &source.query()), Zeroizing::default(), token, deadline).await
     };
+    let reservation = vault.take_reservation();
 
     match answer {
         Ok(body) => {
@@ -45,9 +51,13 @@ pub(crate) async fn read(
             Ok((
                 Values { mount: mount.accessor, status_path, read_seconds: vault.asked_seconds, ..answer.values },
                 answer.lifetime,
+                reservation,
             ))
         }
+        Err(_) if reservation.is_refused => Err(ReadError::over_budget(source)),
         Err(failed) => {
+            drop(reservation);
+
             let is_refused = matches!(failed.error, VaultError::Refused { .. } | VaultError::NotFromVault { .. });
             if is_refused || failed.error.contains(&[wire::words::KV_UPGRADE]) {
                 mounts.forget(&mount).await;

@@ -1,12 +1,14 @@
 //! A Vault server with scripted answers.
 
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::{Bytes, Incoming};
+use http_body_util::{BodyExt as _, Either, Full};
+use hyper::body::{Body, Bytes, Frame, Incoming};
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
@@ -41,12 +43,25 @@ pub(crate) enum Answer {
     /// A redirect: the status and the Location.
     Redirect(u16, String),
     Hang,
+    /// The start of a body without a length, as Vault sends a long one. The rest never comes.
+    Unfinished(String),
     /// Reads the request and closes the connection.
     Disconnect,
     /// A good answer, after [`FakeVault::release`].
     WhenReleased,
     /// This answer, after [`FakeVault::release`].
     Held(Box<Answer>),
+}
+
+struct UnfinishedBody(Option<Bytes>);
+
+impl Body for UnfinishedBody {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.0.take().map_or(Poll::Pending, |start| Poll::Ready(Some(Ok(Frame::data(start)))))
+    }
 }
 
 /// The answer of a working Vault to `path` (without `/v1/`).
@@ -246,7 +261,7 @@ async fn answer(
     request: Request<Incoming>,
     connection: usize,
     shared: Arc<Shared>,
-) -> Result<Response<Full<Bytes>>, &'static str> {
+) -> Result<Response<Either<Full<Bytes>, UnfinishedBody>>, &'static str> {
     let header =
         |name: &str| request.headers().get(name).map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default();
     let mut seen = Seen {
@@ -273,7 +288,7 @@ async fn answer(
 
     shared.arrived.notify_one();
     let response = |status: u16, body: String| {
-        let mut response = Response::new(Full::new(Bytes::from(body)));
+        let mut response = Response::new(Either::Left(Full::new(Bytes::from(body))));
         *response.status_mut() = StatusCode::from_u16(status).unwrap();
         response
     };
@@ -295,6 +310,7 @@ async fn answer(
         }
         Answer::Redirect(status, location) => Ok(put(response(status, String::new()), "location", &location)),
         Answer::Hang => match never.await {},
+        Answer::Unfinished(start) => Ok(Response::new(Either::Right(UnfinishedBody(Some(start.into()))))),
         Answer::Disconnect => Err("as the script says"),
         Answer::WhenReleased => unreachable!(),
         Answer::Held(answer) => {
