@@ -28,10 +28,11 @@ pub(super) fn stored_certificates(plan: &Plan, source: usize, values: &Values) -
     let mut found = BTreeMap::new();
     for entry in plan.entries.iter().filter(|entry| entry.source == source) {
         let only_key = entry.key.as_deref().or(entry.options.takes_certificate().then_some(CERTIFICATE));
-        let all_keys = values.keys.names().take_while(|_| only_key.is_none());
+        let only_value = only_key.and_then(|key| Some((key.into(), values.get(key)?)));
+        let all_values = only_key.is_none().then(|| values.keys.iter());
 
-        for key in all_keys.chain(only_key.map(Into::into)) {
-            if let Some(expiry) = certificate_expiry(entry, &key, values) {
+        for (key, value) in all_values.into_iter().flatten().chain(only_value) {
+            if let Some(expiry) = certificate_expiry(entry, &key, &value) {
                 found.insert(format!("{}#{}", plan.sources[source], encode(&key)), expiry);
             }
         }
@@ -40,10 +41,9 @@ pub(super) fn stored_certificates(plan: &Plan, source: usize, values: &Values) -
     found
 }
 
-fn certificate_expiry(entry: &Entry, key: &str, values: &Values) -> Option<i64> {
-    let value = values.get(key)?;
+fn certificate_expiry(entry: &Entry, key: &str, value: &str) -> Option<i64> {
     if !entry.options.is_base64 {
-        return expiry_seconds(&value);
+        return expiry_seconds(value);
     }
 
     let decoded = decode(key, value.as_bytes()).ok()?;

@@ -81,11 +81,16 @@ sandboxed_test!(references_into_a_large_object_fit_too, async {
     assert_eq!(end.code, Some(0), "{}", end.log);
 });
 
-sandboxed_test!(too_large_format_is_refused_within_the_memory, async {
-    let data = format!(r#"{{"k":"{}"}}"#, "'".repeat(LARGE_BYTES));
-    let end = deliver_within_the_limit(data, &lines(4, |n| format!("{n}=old/{n} format=properties"))).await;
+sandboxed_test!(too_many_escapes_are_refused_within_the_memory, async {
+    for (options, message) in [
+        (" format=properties", "the file has more than 8 MiB"),
+        ("#k encode=json", "the encoded value has more than 8 MiB"),
+    ] {
+        let data = format!(r#"{{"k":"{}"}}"#, "'".repeat(LARGE_BYTES));
+        let end = deliver_within_the_limit(data, &format!("a=old/a{options}")).await;
 
-    assert!(end.message.contains("the file has more than 8 MiB"), "{}", end.message);
+        assert!(end.message.contains(message), "{}", end.message);
+    }
 });
 
 sandboxed_test!(too_large_secrets_are_refused_within_the_memory, async {

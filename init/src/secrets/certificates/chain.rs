@@ -14,6 +14,9 @@ use super::CertificateError;
 /// One value may have several times as many as there are public roots. The search for issuers compares all pairs.
 pub(super) const CERTIFICATES_MAX: usize = 1_000;
 
+/// A list may have one item for each line of PEM. Each item takes over 50 bytes of memory, even if it is empty.
+const LIST_ITEMS_MAX: usize = 100 * CERTIFICATES_MAX;
+
 /// OpenSSL reads these blocks too. The first may forbid uses of its certificate, which our files could not express.
 const OTHER_LABELS: [&str; 2] = ["TRUSTED CERTIFICATE", "X509 CERTIFICATE"];
 
@@ -36,6 +39,10 @@ pub(super) struct Certificate {
 impl Certificate {
     /// `value` is PEM, or a JSON list of it as Vault sends a chain. The result is not empty.
     pub(super) fn parse_all(value: &[u8]) -> Result<Vec<Self>, CertificateError> {
+        if value.starts_with(b"[") && value.split(|byte| *byte == b',').count() > LIST_ITEMS_MAX {
+            return Err(CertificateError::TooMany);
+        }
+
         let text = match serde_json::from_slice::<Vec<String>>(value) {
             Ok(list) => normalized(&list.join("\n")),
             Err(_) => normalized(&String::from_utf8_lossy(value)),

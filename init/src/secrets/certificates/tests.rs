@@ -212,3 +212,10 @@ fn bundle_has_expired_only_with_its_last_ca() {
         assert_eq!(expiry_seconds(&format!("{first}{second}")).unwrap() < NOW.as_second(), expected);
     }
 }
+
+#[test]
+fn very_long_list_is_refused_before_it_is_parsed() {
+    let list = json!(vec![""; 200_000]).to_string();
+
+    assert_eq!(pkcs12::truststore(list.as_bytes()).err(), Some(CertificateError::TooMany));
+}

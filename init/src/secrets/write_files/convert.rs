@@ -8,7 +8,7 @@ use references::encode;
 use references::line::is_file_name;
 use zeroize::Zeroizing;
 
-use super::format;
+use super::format::{self, PIECE_BYTES_MAX, pieces};
 use crate::secrets::certificates::pkcs12;
 use crate::secrets::plan::Entry;
 use crate::secrets::read_vault::values::Values;
@@ -33,6 +33,7 @@ pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(Cow
 
     if let Some(key) = &entry.key {
         let value = values.get(key).ok_or_else(|| missing_key(key, values))?;
+        check_encoded_size(entry, "", &value)?;
         return Ok(vec![("".into(), convert(entry, "", value.as_bytes())?)]);
     }
     if values.keys.names().next().is_none() {
@@ -49,6 +50,7 @@ pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(Cow
     let mut files = Vec::new();
     let mut bytes = 0;
     for (key, value) in values.keys.iter() {
+        check_encoded_size(entry, &key, &value)?;
         let content = convert(entry, &key, value.as_bytes())?;
         bytes += content.len();
         files.push((key, content));
@@ -60,6 +62,21 @@ pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(Cow
     }
 
     Ok(files)
+}
+
+/// Encoding a value at once takes up to 24 MiB, which the sidecar cannot spare for a file that is too large anyway.
+fn check_encoded_size(entry: &Entry, key: &str, value: &str) -> Result<(), String> {
+    let Some(encoding) = entry.options.encoding.filter(|_| value.len() > PIECE_BYTES_MAX) else { return Ok(()) };
+    let decoded = entry.options.is_base64.then(|| decode(key, value.as_bytes())).transpose()?;
+    // Only encodings of text make a value that long.
+    let Ok(text) = decoded.as_ref().map_or(Ok(value), |bytes| str::from_utf8(bytes)) else { return Ok(()) };
+
+    let encoded = pieces(text).filter_map(|piece| encoding.apply(piece.as_bytes()).ok());
+    if encoded.map(|piece| piece.len()).sum::<usize>() > TOTAL_BYTES_MAX {
+        return Err(format!("the encoded value has more than {} MiB. Use encode=base64", TOTAL_BYTES_MAX >> 20));
+    }
+
+    Ok(())
 }
 
 /// Two contents of an entry mean the same to the application if these bytes are equal.

@@ -28,7 +28,7 @@ pub(super) enum FormatError {
 const KEY_CHARS_MAX: usize = 200;
 
 /// How much of a value is escaped at once. Escapes make it up to six times as long.
-const PIECE_BYTES_MAX: usize = 16 << 10;
+pub(super) const PIECE_BYTES_MAX: usize = 16 << 10;
 
 /// Each has its name in the line's directory. A single file has an empty name.
 type Files = Vec<(&'static str, Zeroizing<Vec<u8>>)>;
@@ -80,7 +80,7 @@ fn write_lines(format: Format, values: &Values, write: &mut dyn FnMut(&str)) -> 
     Ok(())
 }
 
-fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let piece;
         (piece, text) = text.split_at(text.floor_char_boundary(PIECE_BYTES_MAX));
