@@ -36,6 +36,7 @@ const NAMES: &[&str] = &[
     "secrets_files_p50_ms",
     "secrets_init_peak_mib",
     "secrets_keep_peak_mib",
+    "secrets_limits_peak_mib",
     "secrets_100_to_10_ratio",
     "secrets_vault_requests",
     "login_account_share",

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use serde_json::json;
 use support::releases;
 
-use super::runs::{COMPARED, Runs, SECTION, set_up_vault};
+use super::runs::{COMPARED, Run, Runs, SECTION, set_up_vault};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::distance;
 use crate::helpers::report::{Report, Target, quantile};
@@ -51,10 +51,13 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     }
 
     let near_with_tls = Login { address: vault.address().to_owned(), ..far_with_account.clone() };
-    let logins = [("login_near_to_release_ratio", near_with_tls), ("login_far_to_release_ratio", far_with_account)];
-    for (name, login) in logins {
+    let logins = [
+        (["login_near_to_release_ratio", "init_peak_near_to_release_ratio"], near_with_tls),
+        (["login_far_to_release_ratio", "init_peak_far_to_release_ratio"], far_with_account),
+    ];
+    for (names, login) in logins {
         runs.login = login;
-        compare_times(&mut runs, &released, sizes, name, report).await?;
+        compare_starts(&mut runs, &released, sizes, names, report).await?;
     }
 
     runs.login = far;
@@ -62,27 +65,32 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     controller.stop().await
 }
 
-async fn compare_times<'a>(
+async fn compare_starts<'a>(
     runs: &mut Runs<'a>,
     released: &'a Path,
     sizes: &Sizes,
-    name: &'static str,
+    [time_name, peak_name]: [&'static str; 2],
     report: &mut Report,
 ) -> Result<()> {
     let mut ours = Vec::new();
     let mut theirs = Vec::new();
     for _ in 0..sizes.init_starts {
         runs.init = released;
-        theirs.push(runs.with_login().await?.until_files_ms);
+        theirs.push(runs.with_login().await?);
 
         runs.init = &runs.rig.init;
-        ours.push(runs.with_login().await?.until_files_ms);
+        ours.push(runs.with_login().await?);
     }
 
-    let ours = quantile(&mut ours, 0.5)?;
-    let theirs = quantile(&mut theirs, 0.5)?;
-    report.row(name, ours / theirs, "", Target::AtMost(1.05), "-");
-    report.note(format!("{name}: {ours:.1} ms, and {theirs:.1} ms with the release"));
+    let time: fn(&Run) -> f64 = |run| run.until_files_ms;
+    for (name, unit, figure) in [(time_name, "ms", time), (peak_name, "MiB", |run| run.peak_mib)] {
+        let median = |runs: &[Run]| quantile(&mut runs.iter().map(figure).collect::<Vec<_>>(), 0.5);
+        let (ours, theirs) = (median(&ours)?, median(&theirs)?);
+
+        report.row(name, ours / theirs, "", Target::AtMost(1.05), "-");
+        report.note(format!("{name}: {ours:.1} {unit}, and {theirs:.1} {unit} with the release"));
+    }
+
     Ok(())
 }
 

@@ -20,6 +20,8 @@ use crate::helpers::vault_agent::Login;
 const REQUESTS: usize = FEW + 1 + 2;
 /// The sizes of a ConfigMap's text: one line, 100 KiB and 1 MiB.
 const TEXT_BYTES: [usize; 3] = [LINE_BYTES, 100 << 10, 1 << 20];
+/// The default memory limit, less the two copies of 8 MiB of files that the memory volumes hold during an update.
+const LIMITS_PEAK_MIB: f64 = 64.0 - 16.0;
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("secrets as files, beside Vault Agent");
@@ -64,7 +66,32 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         "secrets: Vault Agent takes {agent_time:.0} ms, {agent_peak:.0} MiB ({agent_at_rest:.0} MiB as a sidecar) and \
          {agent_requests} requests; not counted are requests below auth/, {for_token} with our token"
     ));
+
+    // Last, because it replaces the secrets.
+    measure_limits(&mut runs, report).await?;
     controller.stop().await
+}
+
+/// The responses have nearly 8 MiB in all. By default, Vault accepts 10,000 keys in an object, and 1 MiB in a string.
+async fn measure_limits(runs: &mut Runs<'_>, report: &mut Report) -> Result<()> {
+    let names = (0..9_000).map(|n| format!("k{n:04}")).chain(["password".to_owned()]);
+    let short_keys: Value = names.map(|name| (name, "v")).collect();
+    let large_value = json!({"password": "x".repeat(1_000_000)});
+
+    let mut peak: f64 = 0.0;
+    for (shape, kv, secret) in [("9,000 keys", 75, short_keys), ("1 MB", 8, large_value)] {
+        for n in 0..kv {
+            runs.rig.bed.vault()?.write_secret(&format!("{SECTION}/{n}"), &secret).await?;
+        }
+
+        let init = runs.init_container(Wanted { kv, ..NOTHING }).await?.peak_mib;
+        let keep = runs.keep_at_rest(Wanted { kv, ..NOTHING }).await?;
+        report.note(format!("secrets: {init:.1} MiB for {kv} secrets of {shape}, and {keep:.1} MiB as a sidecar"));
+        peak = peak.max(init).max(keep);
+    }
+
+    report.row("secrets_limits_peak_mib", peak, "MiB", Target::AtMost(LIMITS_PEAK_MIB), "-");
+    Ok(())
 }
 
 async fn measure_keystore(runs: &mut Runs<'_>, sizes: &Sizes, report: &mut Report) -> Result<()> {
