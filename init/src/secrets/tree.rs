@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 pub(crate) use references::line::FILES_MAX;
 use zeroize::Zeroizing;
 
-/// For all responses together, also while they arrive, and for all files together. Both count against the container's memory limit.
+/// For all responses together, also while they arrive, and for all files together. Both count against the container's
+/// memory limit.
 pub(crate) const TOTAL_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Clone)]
