@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::plan::Plan;
 use super::read_vault::lifetime::Lifetime;
 use super::read_vault::values::Values;
-use super::wrong_values::stored_certificates;
+use super::stored_certificates::stored_certificates;
 
 /// A place keeps its first period and the latest ones. A container that has started in between is `unknown`.
 const PERIODS_MAX: usize = 8;

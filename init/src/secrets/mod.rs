@@ -10,6 +10,6 @@ pub(crate) mod history;
 pub(crate) mod plan;
 pub(crate) mod read_vault;
 mod revoke;
+pub(crate) mod stored_certificates;
 pub(crate) mod tree;
 pub(crate) mod write_files;
-pub(crate) mod wrong_values;

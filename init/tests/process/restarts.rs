@@ -4,7 +4,7 @@ use crate::support::fake_vault::{Answer, FakeVault, denied};
 use crate::support::harness::sandboxed_test;
 use crate::support::identity::variable;
 use crate::support::rig::{ACCEPTED, DELETED, KV_FILE, OFTEN, RESTART, Rig, UNDER_WAY, USER, answer, credentials};
-use crate::support::secrets::CREDS;
+use crate::support::secrets::{CREDS, kv};
 
 sandboxed_test!(files_wait_while_a_restart_is_under_way, async {
     let rig = Rig::new().await;
@@ -134,4 +134,18 @@ sandboxed_test!(expired_variable_counts_while_no_restart_can_come, async {
         assert_eq!(keep.exec(&["ready", "--variables"]).await.code, Some(8), "{head}");
         assert_eq!(keep.exec(&["ready"]).await.code, Some(0), "{head}");
     }
+});
+
+sandboxed_test!(no_restart_is_requested_before_all_secrets_are_read, async {
+    // The lease ends long before the next refresh of the KV secret.
+    let rig =
+        Rig::with(|path, n, value| if path == "kv/data/a" && n > 0 { kv("it's") } else { answer(path, n, value) })
+            .await;
+    let _keep = rig.start(&[("SECRET_ENV", "app/USER=db/creds/app#username\napp/A=kv/a#k"), RESTART]).await;
+
+    let mut report = String::new();
+    while !report.starts_with("outdated") {
+        report = rig.controller.report(ACCEPTED).await;
+    }
+    assert!(report.contains("failure=not-written"), "{report}");
 });

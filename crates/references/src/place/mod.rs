@@ -200,14 +200,14 @@ impl Place {
 
     /// `encoded` is the value after [`Encoding::apply`].
     pub fn write<'a>(&self, encoded: &'a [u8]) -> Result<Written<'a>, Refusal> {
-        let is_unchanged = match self.syntax {
+        let has_its_escapes = match self.syntax {
             Syntax::Whole => true,
-            Syntax::Plain => {
-                self.url.is_none() && self.in_string.is_empty() && !self.is_in_json && self.encoding.is_none()
-            }
+            Syntax::Escaped(encoding) => self.encoding == Some(encoding),
+            Syntax::Plain => self.encoding.is_none(),
+            Syntax::JsonString => self.encoding == Some(Encoding::Json),
             _ => false,
         };
-        if is_unchanged {
+        if has_its_escapes && self.url.is_none() && self.in_string.is_empty() && !self.is_in_json {
             return Ok(Written { bytes: encoded.into(), replaces_quotes: false });
         }
 

@@ -63,10 +63,9 @@ impl Syntax {
             }
 
             Self::JsonString => Some(json(value)),
-            Self::JsonValue => as_it_is(is_number_or_flag(value)).or(Some(in_double_quotes())),
-            Self::YamlPlain { is_in_brackets } => {
-                as_it_is(yaml::holds_plain(value, edges, is_in_brackets)).or(edges.is_whole().then(in_double_quotes))
-            }
+            Self::JsonValue => as_it_is(is_number_or_flag(value)).or_else(|| Some(in_double_quotes())),
+            Self::YamlPlain { is_in_brackets } => as_it_is(yaml::holds_plain(value, edges, is_in_brackets))
+                .or_else(|| edges.is_whole().then(in_double_quotes)),
             Self::YamlSingle if !value.contains(breaks_line) => Some(value.replace('\'', "''")),
             Self::TomlLiteral if !value.contains(|c| breaks_line(c) || c == '\'') => as_it_is(true),
             Self::YamlSingle | Self::TomlLiteral => return in_other_quotes(Some(in_double_quotes()), edges),
@@ -78,7 +77,7 @@ impl Syntax {
             Self::Xml => Some(xml(value)?),
             Self::Cdata if !value.contains(|c| breaks_line(c) || c == '>') && !value.ends_with(']') => as_it_is(true),
             Self::Cdata => Some(format!("]]>{}<![CDATA[", xml(value)?)),
-            Self::PropertyValue => as_it_is(stays_in_properties(value)).or(Some(properties(value))),
+            Self::PropertyValue => as_it_is(stays_in_properties(value)).or_else(|| Some(properties(value))),
 
             Self::Shell(_) | Self::Mysql(_) if value.contains('\0') => return Err(EncodingError::Nul.into()),
             Self::Shell(quotes) => Some(in_shell(value, quotes, edges)),

@@ -135,8 +135,8 @@ fn part_of_a_url_is_encoded() {
         ("", "https://a/#R", "", "a#", "a%23"),
         ("", "https://a/?b=R", "base64", "~~~", "fn5%2B"),
         ("", "redis://:R@db", "url", "a/%2F", "a%2F%252F"),
-        ("a.conf", "URL=redis://:R@db\n", "", "a$b", "a%24b"),
-        ("a.conf", "URL=redis://:R@db\n", "", "a$%2F", "a%24%2F"),
+        ("a.conf", "url=redis://:R@db\n", "", "a$b", "a%24b"),
+        ("a.conf", "url=redis://:R@db\n", "", "a$%2F", "a%24%2F"),
         ("a.conf", "url: \"redis://:R@db\"\n", "json", PASSWORD, "k3%24X%22y%2F9%23z%5C"),
     ] {
         assert_eq!(written(name, text, encoding, value).as_deref(), Ok(expected), "{text}");
@@ -153,7 +153,7 @@ fn doubt_in_a_url_or_a_string_is_refused() {
         ("", "host=a password=R", "a b", Refusal::InString),
         ("", "-Dpassword=R", "a b", Refusal::InString),
         ("a.json", r#"{"a": "Server=b;Password=R"}"#, "a;b", Refusal::InString),
-        ("a.yaml", "a: \"PASSWORD 'R'\"", "it's", Refusal::InString),
+        ("a.yaml", "a: \"password 'R'\"", "it's", Refusal::InString),
         ("a.yaml", "a: Bearer R", "a #b", Refusal::Format),
         ("a.yaml", "a: |\n  B=R\n", "$b", Refusal::UnknownFormat),
         ("a.yaml", "a: b\nR\n", "c: d", Refusal::UnknownFormat),
@@ -226,7 +226,7 @@ mod fuzz {
             {
                 for place in [places("a.yaml", text, encoding), places("", text, encoding)].concat() {
                     let written = place.write(b"word").unwrap();
-                    assert_eq!(*written.bytes, *b"word");
+                    assert!(matches!(&*written.bytes, b"word" | b"\"word\""));
                 }
             }
             Some(())

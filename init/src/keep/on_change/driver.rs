@@ -33,8 +33,35 @@ pub(crate) struct ChangeDriver {
 enum Mode {
     OnlyFiles,
     Reload(ReloadSender),
-    Rollout { read_again_at: Option<Time> },
+    Rollout(Rollout),
     InPlace(InPlace),
+}
+
+#[derive(Default)]
+struct Rollout {
+    outdated_since: Option<Time>,
+    read_again_at: Option<Time>,
+    /// A new pod needs all secrets. So the others are read first, and one that cannot be written blocks the restart.
+    is_requested: bool,
+}
+
+impl Rollout {
+    /// Returns the time since which each secret must have been read.
+    fn step(&mut self, is_outdated: bool, has_other_secrets: bool, machine: &Machine, now: Time) -> Option<Time> {
+        if !is_outdated {
+            *self = Self::default();
+            return None;
+        }
+
+        let is_first = self.outdated_since.is_none();
+        let since = *self.outdated_since.get_or_insert(now);
+        let has_read_all = since <= machine.secrets().read_since() || machine.secrets().failed_reads().next().is_some();
+        self.is_requested |= has_read_all || !has_other_secrets;
+
+        let due = self.read_again_at.take_if(|at| *at <= now);
+        self.read_again_at.get_or_insert(now + READ_AGAIN_AFTER);
+        due.or((is_first && !self.is_requested).then_some(now))
+    }
 }
 
 impl ChangeDriver {
@@ -43,7 +70,7 @@ impl ChangeDriver {
         let mode = match &context.config.on_change {
             None => Mode::OnlyFiles,
             Some(OnChange::Reload(url)) => Mode::Reload(ReloadSender::new(url.clone(), seed)),
-            Some(OnChange::Restart) => Mode::Rollout { read_again_at: None },
+            Some(OnChange::Restart) => Mode::Rollout(Rollout::default()),
             Some(OnChange::RestartContainers) => Mode::InPlace(InPlace::open(Arc::clone(&context), seed)?),
         };
         let hold = Hold::new(if matches!(mode, Mode::InPlace(_)) { HOLD_MAX } else { FIRST_ANSWER_MAX });
@@ -54,7 +81,7 @@ impl ChangeDriver {
     pub(crate) fn holds_back(&self, now: Time) -> bool {
         let waits_for_restart = match &self.mode {
             Mode::OnlyFiles | Mode::Reload(_) => false,
-            Mode::Rollout { .. } => true,
+            Mode::Rollout(_) => true,
             Mode::InPlace(restart) => {
                 restart.schedule.attempt_since.is_none() && !restart.is_unsupported() && !restart.has_refused_edit
             }
@@ -79,11 +106,10 @@ impl ChangeDriver {
                     );
                 }
             }
-            Mode::Rollout { read_again_at } => {
+            Mode::Rollout(rollout) => {
                 let is_outdated = self.application.is_outdated();
                 self.hold.step(is_outdated, now.boot);
-                events.extend(read_again_at.take_if(|at| *at <= now.boot).map(Event::ReadAgain));
-                *read_again_at = is_outdated.then(|| read_again_at.unwrap_or(now.boot + READ_AGAIN_AFTER));
+                events.extend(rollout.step(is_outdated, usages.len() > 1, machine, now.boot).map(Event::ReadAgain));
             }
             Mode::InPlace(restart) => {
                 self.hold.step(self.application.has_urgent_change(), now.boot);
@@ -126,14 +152,14 @@ impl ChangeDriver {
     }
 
     pub(crate) fn needs_rollout(&self) -> bool {
-        matches!(self.mode, Mode::Rollout { .. }) && self.application.is_outdated()
+        matches!(&self.mode, Mode::Rollout(rollout) if rollout.is_requested) && self.application.is_outdated()
     }
 
     pub(crate) fn wake_at(&self, last_step: Time) -> Option<Time> {
         let of_mode = match &self.mode {
             Mode::OnlyFiles => None,
             Mode::Reload(reload) => reload.schedule.wake_at(),
-            Mode::Rollout { read_again_at } => *read_again_at,
+            Mode::Rollout(rollout) => rollout.read_again_at,
             Mode::InPlace(restart) => restart.schedule.wake_at(last_step),
         };
         of_mode.into_iter().chain(self.hold.end().filter(|end| last_step < *end)).min()

@@ -32,8 +32,6 @@ use crate::{log, variables};
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
-    /// The files of the source already had its values, and no other file was touched.
-    pub(crate) is_unchanged: bool,
     pub(crate) is_rolled_back: bool,
     pub(crate) expired_certificates: BTreeSet<String>,
     pub(crate) refused_value: Option<RefusedValue>,
@@ -44,7 +42,6 @@ impl Finished {
         Self {
             event,
             observation: None,
-            is_unchanged: false,
             is_rolled_back: false,
             expired_certificates: BTreeSet::new(),
             refused_value: None,
@@ -177,7 +174,6 @@ impl SecretDriver {
                 Finished {
                     event,
                     observation,
-                    is_unchanged,
                     is_rolled_back,
                     expired_certificates,
                     refused_value: refused_value.map(|refused| *refused),

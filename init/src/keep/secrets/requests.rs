@@ -21,8 +21,8 @@ use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
 use crate::secrets::read_vault::{self, Mounts};
+use crate::secrets::stored_certificates::expired_certificates;
 use crate::secrets::write_files::{Unchanged, Volumes};
-use crate::secrets::wrong_values::expired_certificates;
 use crate::vault::VaultError;
 use crate::{clock, log};
 

@@ -1,5 +1,6 @@
 //! Computes the content of all files from new values, and from the current files for all other sources.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use references::encoding::Encoding;
@@ -108,7 +109,7 @@ fn of_entry(entry: &Entry, what: String) -> ExitError {
 }
 
 /// The kubelet puts a part of a variable into its text, so the part must have the form for its place.
-fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result<Vec<(&'a str, Content)>, String> {
+fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result<Vec<(Cow<'a, str>, Content)>, String> {
     let mut all = contents(entry, values)?;
     let Some(place) = plan.variable_places.of_part(&entry.target) else { return Ok(all) };
 

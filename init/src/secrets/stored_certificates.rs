@@ -1,4 +1,4 @@
-//! Finds the values that an application may not get as they were meant. They are delivered, with a warning.
+//! Finds the certificates in KV secrets. Nothing renews them, so an expired one is delivered with a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
