@@ -403,8 +403,9 @@ pub(crate) fn no_encoding(has_one: bool, risk: &Refusal, remedy: &str) -> Messag
         _ => "The reference is a setting or in quotes inside a string",
     };
 
-    let code = if has_one { "wrong-encoding" } else { "no-encoding" };
-    advice(code, format!("{cause}, so a value with a special character stops the pod."), format!("{remedy}."))
+    let cause = format!("{cause}, so a value with a special character stops the pod.");
+    let remedy = format!("{remedy}.");
+    if has_one { advice("wrong-encoding", cause, remedy) } else { advice("no-encoding", cause, remedy) }
 }
 
 pub(crate) fn not_decoded() -> Message {

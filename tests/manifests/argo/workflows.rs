@@ -7,7 +7,7 @@ use support::postgres::Postgres;
 use testbed::Testbed;
 
 use super::{install, wait_for};
-use crate::rotation::{SECRET, apply, wait_for_event, with_installation};
+use crate::rotation::{SECRET, apply, with_installation};
 
 /// The quote would break the JSON of `ARGO_TEMPLATE`.
 const PASSWORD: &str = "CANARY\"1";
@@ -43,9 +43,7 @@ pub(super) async fn steps(bed: &Testbed) -> Result<()> {
         ensure!(!elsewhere.contains("CANARY"), "another step or an object has the password");
         ensure!(postgres.created_users().await?.len() == 1);
         wait_for(shell, "vault list sys/leases/lookup/database/creds/app", "No value found").await?;
-
-        ensure!(log("copied").await?.contains("\"value\":\"dark crimson\""), "a script may rely on the resolved copy");
-        wait_for_event(bed, "release-copied", "SecretInArgoTemplate", "vault-literal-env").await
+        Ok(())
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
@@ -54,7 +52,7 @@ fn workflow() -> Result<Value> {
     let text = block("docs/references.md", "template")?;
     let shown: Value =
         serde_yaml::from_str(&text.replace("shop.deploy", "rotation.default").replace("secret/shop/deploy", SECRET))?;
-    let [plain, mut sidecar, mut other, mut copied] = ["plain", "sidecar", "other", "copied"].map(|name| {
+    let [plain, mut sidecar, mut other] = ["plain", "sidecar", "other"].map(|name| {
         let mut step = shown.clone();
         step["name"] = json!(name);
         step["metadata"]["labels"]["step"] = json!(name);
@@ -67,17 +65,15 @@ fn workflow() -> Result<Value> {
     options["pod.boostport.com/vault-secret-env"] =
         json!(format!("PASSWORD={SECRET}#password\nUSER=database/creds/app#username"));
     other["metadata"] = json!({"labels": {"step": "other"}});
-    copied["metadata"]["annotations"] = json!({});
-    copied["container"]["env"] = json!([{"name": "COLOUR", "value": format!("dark ${{vault:{SECRET}#colour}}")}]);
 
     let step = |name| json!({"name": name, "template": name});
-    let all = json!({"name": "all", "steps": [[step("sidecar"), step("plain"), step("deploy")], [step("other"), step("copied")]]});
+    let all = json!({"name": "all", "steps": [[step("sidecar"), step("plain"), step("deploy")], [step("other")]]});
     Ok(json!({
         "apiVersion": "argoproj.io/v1alpha1", "kind": "Workflow", "metadata": {"name": "release"},
         "spec": {
             "entrypoint": "all",
             "arguments": {"parameters": [{"name": "title", "value": TITLE}]},
-            "templates": [all, shown, plain, sidecar, other, copied],
+            "templates": [all, shown, plain, sidecar, other],
         },
     }))
 }

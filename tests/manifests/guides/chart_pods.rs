@@ -34,23 +34,21 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     wait_for_log(bed, "resolved", &format!("{variable} it's password: \"\\\"two\"\n")).await?;
 
     let remedy = "`pod.boostport.com/vault-resolve: secret/db`";
-    for (what, arguments) in [
-        ("the refusal", ["pod", "refused", "-o=jsonpath={.status.initContainerStatuses}"]),
-        ("the Event", ["events", "--field-selector=reason=ReferenceNotResolved,involvedObject.name=warned", "-o=yaml"]),
-    ] {
-        poll_until(what, LIMIT, || async {
-            let output = bed.kubectl(&[&["get", "-n=shop"], &arguments[..]].concat()).await?;
-            Ok(output.split_whitespace().collect::<Vec<_>>().join(" ").contains(remedy).then_some(()))
+    for pod in ["refused", "warned"] {
+        poll_until("the refusal", LIMIT, || async {
+            let status =
+                bed.kubectl(&["get", "-n=shop", "pod", pod, "-o=jsonpath={.status.initContainerStatuses}"]).await?;
+            Ok(status.contains(remedy).then_some(()))
         })
         .await?;
     }
+
     let explain =
         "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod shop/refused";
     poll_until("the cause in explain", LIMIT, || async {
-        Ok(shell.one(&format!("{explain} || true")).await?.contains("ConfigMap is not resolved").then_some(()))
+        Ok(shell.one(&format!("{explain} || true")).await?.contains("cannot be resolved").then_some(()))
     })
-    .await?;
-    wait_for_log(bed, "warned", "vault:secret/shop/web/db#password").await
+    .await
 }
 
 fn pod(name: &str, options: &[(&str, &str)]) -> Value {

@@ -28,6 +28,12 @@ const NEEDS_1_36: &str = "on-change-restart-containers.yaml";
 /// Another installation would admit this pod, so `lint` must not refuse it.
 const DEPENDS_ON_CLUSTER: &str = "refused-namespace.yaml";
 
+/// The policies admit these pods, and their references would stay text.
+const WITH_TEXT: [&str; 2] = ["no-label.yaml", "texts.yaml"];
+
+/// The last release admits these pods. Each has an upgrade step in the changelog.
+const BROKEN: [&str; 1] = ["joined-lines.yaml"];
+
 /// The content of each file, by its name.
 type Files = BTreeMap<String, String>;
 
@@ -74,7 +80,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
     for (name, result) in read(&directory.join("results"))? {
         let is_refused = result.starts_with("refused:");
         let paths = [Some(format!("pods/{name}")), (!is_refused).then(|| format!("results/{name}"))];
-        if name == "no-label.yaml" || is_refused && name != DEPENDS_ON_CLUSTER {
+        if WITH_TEXT.contains(&name.as_str()) || is_refused && name != DEPENDS_ON_CLUSTER {
             expected.extend(paths.iter().flatten().cloned());
         }
         files.extend(paths.into_iter().flatten());
@@ -101,7 +107,8 @@ async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
         }
 
         let result = admit(release, &pod).await?;
-        ensure!(!result.starts_with("refused:"), "the last release admits {name}, and now it is {result}");
+        let is_broken = BROKEN.contains(&name.as_str());
+        ensure!(result.starts_with("refused:") == is_broken, "the last release admits {name}, and now it is {result}");
     }
 
     Ok(())

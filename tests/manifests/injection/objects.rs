@@ -115,7 +115,7 @@ async fn other_objects(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&pod(&[], given.clone())).await?;
     let objects = mounted_objects(&stored)?;
     ensure!(objects.len() == 4 && objects.iter().all(|(_, is_optional)| *is_optional), "{stored}");
-    ensure!(init_variable(&stored, "UNRESOLVED_REFERENCES")["value"] == "warn", "the default refuses: {stored}");
+    ensure!(init_variable(&stored, "UNRESOLVED_REFERENCES").is_null(), "the default must refuse: {stored}");
     ensure!(stored["spec"]["containers"][0]["env"] == given["containers"][0]["env"], "{stored}");
     ensure!(stored["spec"]["volumes"][0]["secret"]["secretName"] == "db", "{stored}");
     ensure!(names(&stored["spec"]["containers"][0]["volumeMounts"]).contains(&"vault-credentials"), "{stored}");
@@ -175,8 +175,9 @@ async fn open_shift(release: &Release<'_>) -> Result<()> {
 async fn encoded_variable(release: &Release<'_>) -> Result<()> {
     let spec = with_env(&[("URL", "redis://:%24%7Bvault%3Asecret%2Fa%23k%7D@cache"), ("UI", "vault%3A8200%2Fui%23a")]);
     let stored = release.accepted(&pod(&[], spec)).await?;
-    ensure!(init_variable(&stored, "ENCODED_VARIABLES")["value"] == "app/URL", "{stored}");
-    ensure!(init_variable(&stored, "UNRESOLVED_REFERENCES")["value"] == "warn", "{stored}");
+    let text = &init_variable(&stored, "POD_TEXT_0")["value"];
+    ensure!(text.as_str().is_some_and(|text| text.starts_with("app variable URL\nredis:")), "{stored}");
+    ensure!(init_variable(&stored, "POD_TEXT_1").is_null(), "{stored}");
     Ok(())
 }
 
@@ -191,9 +192,8 @@ async fn large(release: &Release<'_>) -> Result<()> {
     let stored = release.accepted(&with(50, 10, &[("resolve", "secret/db")])).await?;
     ensure!(names(&stored["spec"]["containers"][49]["env"]).len() == 15 && mounted_objects(&stored)?.len() == 2);
 
-    let stored = release.accepted(&with(1, 501, &[])).await?;
-    ensure!(mounted_objects(&stored)?.is_empty(), "a check that only warns must not refuse the pod");
-    release.refuses(&with(1, 501, &[("unresolved-references", "refuse")]), &["too many variables and volumes"]).await
+    release.accepted(&with(1, 501, &[("unresolved-references", "ignore")])).await?;
+    release.refuses(&with(1, 501, &[]), &["too many variables and volumes"]).await
 }
 
 async fn refused(release: &Release<'_>) -> Result<()> {

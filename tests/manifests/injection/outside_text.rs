@@ -59,10 +59,8 @@ pub(super) async fn stays_text(bed: &Testbed) -> Result<()> {
             admitted.push(titled(&LITERAL, text));
         }
 
-        for (options, is_warned) in [(&LITERAL[..], false), (&[], true)] {
-            let step = pod(options, with_env(&[("ARGO_TEMPLATE", r#"{"value":"${vault:secret/a#k}"}"#)]));
-            ensure!(init_variable(&release.accepted(&step).await?, "SECRET_IN_ARGO_TEMPLATE").is_object() == is_warned);
-        }
+        let copied = |options| pod(options, with_env(&[("ARGO_TEMPLATE", r#"{"value":"${vault:secret/a#k}"}"#)]));
+        ensure!(init_variable(&release.accepted(&copied(&LITERAL)).await?, "POD_TEXT_0").is_null());
 
         release.refuses(&titled(&[("literal-env", "yes")], "text"), &["literal-env must be"]).await?;
 

@@ -28,6 +28,7 @@ testbed::cases! {
 }
 
 const PAGE: &str = "docs/helm-charts.md";
+const PASSWORD: &str = r#"k3$X"y/9#z\"#;
 const FLAGS: &str =
     "-n shop --values blog.yaml --post-renderer kubernetes-vault --post-renderer-args=--approle=shop.blog";
 
@@ -50,17 +51,18 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
     let result = async {
         Shell::new(bed, true)?.all(&steps("README.md", "install")?).await?;
         shell.one("kubectl create namespace shop && sh charts/kubernetes-vault/vault/add-application.sh --apply shop blog").await?;
-        shell.one("vault kv put secret/shop/blog admin=one root=two 'database=th#ree'").await?;
+        shell.one(&format!("vault kv put secret/shop/blog admin=one root=two 'database={PASSWORD}'")).await?;
         recipes::least_privileges(&shell).await?;
         recipes::keys_exist(bed, &shell).await?;
         shell.all(&steps(PAGE, "post-renderer")?).await?;
         shows(PAGE, "post-renderer-output", &shell.one("kubectl -n shop get deployment blog -o yaml").await?)?;
 
         wait_for(&shell, "logs hook -c app", "blog two").await?;
-        wait_for(&shell, "logs deployment/blog -c app", "one mysql://blog:th%23ree@db password=th#ree first-rule")
-            .await?;
-        wait_for(&shell, "get events --field-selector reason=SecretNotEncoded", "configmap/blog, key my.cnf, line 1")
-            .await?;
+        let url = "mysql://blog:k3%24X%22y%2F9%23z%5C@db";
+        let quoted = r#""k3$X\"y/9#z\\""#;
+        let all = format!("one {url} {url} {PASSWORD} password: {quoted} [client] password={quoted} first-rule");
+        wait_for(&shell, "logs deployment/blog -c app", &all).await?;
+
         recipes::users_of_a_secret(&shell).await?;
         recipes::existing_secret(&shell).await?;
         follows_edits(&shell).await?;
@@ -81,7 +83,7 @@ async fn follows_edits(shell: &Shell) -> Result<()> {
     let upgrade =
         async |rule: &str| shell.one(&format!("helm upgrade blog \"$APP_CHART\" {FLAGS} --set 'rule={rule}'")).await;
     upgrade("second-rule").await?;
-    wait_for(shell, "logs deployment/blog -c app", "password=th#ree second-rule").await?;
+    wait_for(shell, "logs deployment/blog -c app", "second-rule").await?;
     upgrade("vault:secret/shop/blog#root").await?;
     wait_for(shell, "get events --field-selector reason=EditNotApplied", "Restart the pod").await?;
 
@@ -107,7 +109,8 @@ async fn warns_of_pods_without_lint(bed: &Testbed, shell: &Shell) -> Result<()> 
     let list = file(bed, "pods.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
     bed.kubectl(&["-n", "shop", "create", "-f", &list]).await?;
     wait_for(shell, "get events --field-selector reason=PodNotInjected", "pod/unlabelled").await?;
-    wait_for(shell, "get events --field-selector reason=ReferenceNotResolved", "$(NAME)").await?;
+    wait_for(shell, "get pod flag -o jsonpath={.status.initContainerStatuses}", "write $(NAME) in the argument")
+        .await?;
 
     // The cluster's copies have the policy's changes, and the annotation of kubectl.
     let found = shell.one("kubectl -n shop get all,secrets,configmaps -o yaml | kubernetes-vault lint || true").await?;
@@ -145,7 +148,7 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
             shows(PAGE, "refused-output", &printed)?;
         }
 
-        ensure!(printed.contains("(blog/templates/objects.yaml): ConfigMap blog, key my.cnf"), "{printed}");
+        ensure!(printed.contains("(blog/templates/objects.yaml): ConfigMap blog, key blog.conf"), "{printed}");
         ensure!(
             printed.contains("error[malformed]: The reference is invalid") && !printed.contains("apiVersion"),
             "{printed}"

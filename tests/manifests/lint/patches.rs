@@ -1,6 +1,7 @@
 //! `--patches` with the real Kustomize, and the command of the plugin for Argo CD.
 
 use anyhow::{Context as _, Result, ensure};
+use regex::Regex;
 use serde_json::Value;
 use support::installation::controller::documents;
 use support::pages::block;
@@ -38,7 +39,11 @@ async fn compare(shell: &Shell, print_patches: &str) -> Result<()> {
 
 async fn same_as_fix(shell: &Shell, manifests: &str) -> Result<()> {
     // Kubernetes reads this mode as an octal number, and our test's parser does not.
-    let objects = |text: &str| documents(&text.replace("0644", "420"));
+    let text = |text: &str| text.replace("0644", "420");
+    // The patches leave the encodings to the init container.
+    let encoding = Regex::new(" encode=(mysql|shell|yaml)")?;
+    let objects = |manifests: &str| documents(&encoding.replace_all(&text(manifests), ""));
+
     let found = objects(manifests)?;
     let fixed = objects(&shell.one("kubernetes-vault lint --fix --approle shop.blog all.yaml 2>/dev/null").await?)?;
     for object in fixed {

@@ -1,4 +1,4 @@
-//! Pods that start, and still need a warning. A Job then follows its advice.
+//! Pods that run, and still need an Event. A Job then follows its advice.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -15,7 +15,6 @@ pub(super) async fn events(bed: &Testbed) -> Result<()> {
         apply(bed, &[job("alone", &json!({})), job("with-sidecar", &keep)]).await?;
         apply(bed, &deployments()).await?;
         wait_for_event(bed, "forgotten", "PodNotInjected", "The container app has a vault: reference").await?;
-        wait_for_event(bed, "no-braces", "ReferenceNotResolved", "the variable app/COLOUR is only a part").await?;
         wait_for_event(bed, "writer", "TokenFileNotWritten", "vault-credentials: token").await?;
         wait_for_event(bed, "alone", "SecretNotRenewed", r#"vault-keep: "true""#).await?;
         shell.one(&format!("kubectl -n {NAMESPACE} wait --for=condition=Complete jobs --all")).await?;
@@ -24,32 +23,21 @@ pub(super) async fn events(bed: &Testbed) -> Result<()> {
 
         shell.one(&format!("kubectl -n {NAMESPACE} rollout status deployment/running")).await?;
         shell.one(&format!(r#"echo '{{"colour": null}}' | vault kv put {SECRET} -"#)).await?;
-        wait_for_event(bed, "running", "SecretIsNull", "which the log of keep names").await?;
-        wait_for_event(bed, "running", "SecretIsNull", &format!("{SECRET}#colour is null")).await?;
-
-        shell
-            .one(&format!(
-                r#"kubectl -n {NAMESPACE} rollout status deployment/running && vault kv put {SECRET} colour="it's""#
-            ))
-            .await?;
-        let words = "the key colour contains a single quote, so the kubelet cannot put it into a variable";
-        wait_for_event(bed, "running", "SecretRefreshFailed", words).await
+        wait_for_event(bed, "running", "SecretRefreshFailed", "The key colour is missing or null").await
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
-fn deployments() -> [Value; 4] {
-    let [running, mut forgotten, mut writer, mut no_braces] =
-        ["running", "forgotten", "writer", "no-braces"].map(|name| template(name, "approle", &STAY));
+fn deployments() -> [Value; 3] {
+    let [running, mut forgotten, mut writer] =
+        ["running", "forgotten", "writer"].map(|name| template(name, "approle", &STAY));
     forgotten["metadata"] = json!({"labels": {"app": "forgotten"}});
 
     writer["metadata"]["annotations"] = json!({});
     writer["spec"]["volumes"] = json!([{"name": "vault-credentials"}]);
     writer["spec"]["containers"][0]["env"] = json!([]);
     writer["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "vault-credentials", "mountPath": "/own"}]);
-    no_braces["metadata"]["annotations"] = json!({});
-    no_braces["spec"]["containers"][0]["env"][0]["value"] = json!(format!("app:vault:{SECRET}#colour@db"));
-    [running, forgotten, writer, no_braces].map(|template| workload("Deployment", &template, json!({})))
+    [running, forgotten, writer].map(|template| workload("Deployment", &template, json!({})))
 }
 
 fn job(name: &str, annotations: &Value) -> Value {

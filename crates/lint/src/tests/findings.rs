@@ -47,7 +47,7 @@ fn line_applies_only_to_the_selected_containers() {
 }
 
 #[test]
-fn joined_lines_are_advice() {
+fn joined_lines_are_an_error() {
     for (separator, expected) in [(" ", &["joined-lines"][..]), ("\n", &[])] {
         let lines = ["A=secret/a#k", "B=b:${vault:secret/b#k encode=url}"].join(separator);
         assert_eq!(codes(&[labelled(with_variable("text"), &[("secret-env", &lines)])]), expected);
@@ -206,6 +206,22 @@ fn no_encoding_fits_a_url_and_a_variable() {
     assert_eq!(codes(&mixed[..2]), NONE);
     assert!(run(&[], stream(&mixed)).out.contains("`app/A=secret/a#k`"));
     assert_eq!(codes(&objects(&[("secret-env", "app/A=secret/a#k")])), NONE);
+}
+
+#[test]
+fn variable_gets_advice_only_where_it_can_fail() {
+    let with = |value: &str, options: &str| {
+        let password = json!({"name": "P", "value": format!("{REFERENCE}{options}")});
+        let text = json!({"name": "A", "value": value.replace('R', "${vault:secret/b#k}")});
+        codes(&[labelled(deployment(json!({"env": [password, text]}), &json!([])), &[])])
+    };
+
+    for (value, options) in [("db://app:R@db", ""), ("Bearer R", ""), ("db://app:$(P)@db", " encode=url")] {
+        assert_eq!(with(value, options), NONE, "{value}");
+    }
+    for value in ["Server=db;Password=R", "db://app:$(P)@db"] {
+        assert_eq!(with(value, ""), ["no-encoding"], "{value}");
+    }
 }
 
 #[test]

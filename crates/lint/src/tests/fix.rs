@@ -13,7 +13,8 @@ spec:
       hostNetwork: on # a comment
       containers:
       - name: app
-        envFrom: [{secretRef: {name: db}}]
+        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: A}}}]
+        envFrom: [{secretRef: {name: own}}]
       volumes:
       - {name: v, configMap: {name: other, defaultMode: 0644}}
 ---
@@ -34,8 +35,7 @@ fn only_the_new_lines_differ() {
         "{}\n",
         "    metadata:
       annotations:
-        pod.boostport.com/vault-secret-env: |
-          app/A=secret/a#k
+        pod.boostport.com/vault-resolve: secret/db
       labels:
         # first
         pod.boostport.com/vault-approle: shop.web
@@ -50,7 +50,7 @@ fn only_the_new_lines_differ() {
 
 #[test]
 fn each_way_to_write_metadata_is_extended() {
-    let env = "pod.boostport.com/vault-secret-env";
+    let resolve = "pod.boostport.com/vault-resolve";
     for (metadata, own) in [
         (String::new(), ""),
         ("    metadata:".to_owned(), ""),
@@ -59,17 +59,17 @@ fn each_way_to_write_metadata_is_extended() {
         ("    metadata: {labels: , \"annotations\" : null}".to_owned(), ""),
         ("    metadata:\n      annotations: {a: b}\n      annotations: !!map {c: d}".to_owned(), ""),
         ("    ? metadata\n    : labels: {a: b}".to_owned(), ""),
-        (format!("    metadata: {{annotations: {{{env}: 'B=secret/b#k'}}}}"), "B=secret/b#k\n"),
-        (format!("    metadata:\n      annotations:\n        {env}: \"B=secret/b#k\" # a"), "B=secret/b#k\n"),
+        (format!("    metadata: {{annotations: {{{resolve}: 'secret/own'}}}}"), "secret/own,"),
+        (format!("    metadata:\n      annotations:\n        {resolve}: \"secret/own\" # a"), "secret/own,"),
         (
-            format!("    metadata:\n      annotations:\n        {env}: |+\n            B=secret/b#k\n\n"),
-            "B=secret/b#k\n",
+            format!("    metadata:\n      annotations:\n        {resolve}: |+\n            secret/own\n\n"),
+            "secret/own,",
         ),
     ] {
         let text = fixed_text(&DEPLOYMENT.replace("{}\n", &format!("{metadata}\n")));
         let template = &documents(&text.replace("      annotations: {a: b}\n", ""))[0]["spec"]["template"];
         assert_eq!(template["metadata"]["labels"][LABEL], "shop.web", "{text}");
-        assert_eq!(*option(template, "secret-env"), format!("{own}app/A=secret/a#k\n"), "{text}");
+        assert_eq!(*option(template, "resolve"), format!("{own}secret/db"), "{text}");
         assert!(text.contains("hostNetwork: on") && text.contains("defaultMode: 0644"), "{text}");
     }
 }
@@ -136,7 +136,7 @@ fn mounted_config_map_gets_the_sidecar() {
 #[test]
 fn text_of_a_secret_stays_out_of_the_pod() {
     let url = secret("db", &[("URL", "redis://CANARY:%24%7Bvault%3Asecret%2Fa%23k%7D@cache")]);
-    let added = json!({"name": "URL", "valueFrom": {"secretKeyRef": {"name": "db", "key": "URL"}}});
+    let added = json!({"name": "URL", "valueFrom": {"secretKeyRef": {"name": "db", "key": "URL", "optional": true}}});
     let own = json!({"name": "B", "value": "$(URL)"});
     for (env, expected) in [(json!([]), json!([added])), (json!([own]), json!([added, own]))] {
         let mut pod = with_env_from("db");
@@ -183,4 +183,84 @@ fn patches_have_the_same_changes() {
     let mut expected = fixed(&[db(), pod])["metadata"].take();
     expected["labels"].as_object_mut().unwrap().remove("app");
     assert_eq!(documents(patches[0]["patch"].as_str().unwrap())[0]["spec"]["template"], json!({"metadata": expected}));
+}
+
+#[test]
+fn env_from_stays_the_only_source() {
+    let template = fixed(&[db(), with_env_from("db")]);
+    let key = json!({"secretKeyRef": {"name": "db", "key": "password", "optional": true}});
+    assert_eq!(template["spec"]["containers"][0]["env"], json!([{"name": "password", "valueFrom": key}]));
+    assert!(option(&template, "secret-env").is_null());
+
+    for (line, expected) in [("app/password=secret/old#k", &["env-from"][..]), ("app/password=secret/a#k", &[])] {
+        assert_eq!(codes(&[db(), labelled(with_env_from("db"), &[("secret-env", line)])]), expected);
+    }
+}
+
+/// `R` stands for a reference, and `E(NAME)` for one with this encoding.
+fn with_references(text: &str) -> String {
+    text.replace('R', "${vault:secret/a#k}").replace("E(", "${vault:secret/a#k encode=").replace(')', "}")
+}
+
+#[test]
+fn encoding_is_added_where_the_place_tells_it() {
+    for (key, text, expected) in [
+        ("a.yaml", "a: R\nb: 'R' # R\nc: |\n  d=R\n", "a: E(yaml)\nb: 'E(yaml)' # R\nc: |\n  d=R\n"),
+        ("run", "#!/bin/sh\nA=R\nB=\"E(none)\"", "#!/bin/sh\nA=E(shell)\nB=\"E(none)\""),
+        ("a.json", r#"{"a": "R", "port": R}"#, r#"{"a": "E(json)", "port": R}"#),
+        ("my.cnf", "[client]\na=R\nb=c:R", "[client]\na=E(mysql)\nb=c:R"),
+        ("a.conf", "a=R\nurl=db://:R@db", "a=R\nurl=db://:R@db"),
+    ] {
+        let pod = with_volume(json!({"secret": {"secretName": "db"}}));
+        let output = documents(&fixed_text(&stream(&[secret("db", &[(key, &with_references(text))]), pod])));
+
+        let value = STANDARD.decode(output[0]["data"][key].as_str().unwrap()).unwrap();
+        assert_eq!(String::from_utf8(value).unwrap(), with_references(expected));
+    }
+}
+
+#[test]
+fn encoding_needs_readers_that_agree() {
+    let text = with_references("a: R\n");
+    let with = |paths: &[&str], is_immutable: bool| {
+        let items = Vec::from_iter(paths.iter().map(|path| json!({"key": "file", "path": path})));
+        let mut object = config_map("a", &text);
+        object["immutable"] = json!(is_immutable);
+
+        let output = fixed_text(&stream(&[object, with_volume(json!({"configMap": {"name": "a", "items": items}}))]));
+        documents(&output)[0]["data"]["file"] != text
+    };
+
+    assert!(with(&["a.yaml", "b.yml"], false));
+    assert!(!with(&["a.yaml", "b.properties"], false) && !with(&["a.yaml"], true));
+}
+
+#[test]
+fn added_encoding_hides_no_hash() {
+    let reference = "${vault:secret/a#k}";
+    let hash = STANDARD.encode(aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, reference.as_bytes()));
+    let objects = [
+        secret("db", &[("a.yaml", &format!("a: {reference}\nhash: {hash}"))]),
+        with_volume(json!({"secret": {"secretName": "db"}})),
+    ];
+
+    assert!(run(&["--fix", "--approle=a"], stream(&objects)).err.contains("error[hashed]"));
+}
+
+#[test]
+fn binary_data_of_bank_vaults_is_decoded() {
+    let objects = |value: &str| {
+        let data = json!({"keystore": STANDARD.encode(value)});
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "binaryData": data});
+        let options = [("resolve", "configmap/a"), ("keep", "true")];
+        [object, labelled(with_volume(json!({"configMap": {"name": "a"}})), &options)]
+    };
+    assert_eq!(codes(&objects(REFERENCE)), ["not-decoded"]);
+    assert_eq!(codes(&objects("vault:secret/a#k encode=none")), NONE);
+
+    let expected = objects("vault:secret/a#k decode=base64");
+    assert_eq!(documents(&fixed_text(&stream(&objects(REFERENCE)))), expected);
+
+    let output = run(&["--fix", "--approle=a", "--patches"], stream(&objects(REFERENCE)));
+    assert_eq!(documents(documents(&output.out)[0]["patches"][0]["patch"].as_str().unwrap()), expected[..1]);
 }

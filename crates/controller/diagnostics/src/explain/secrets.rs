@@ -105,7 +105,7 @@ impl SecretsCause {
                 )
             }
             Self::ReferenceNotResolved { message } => format!(
-                "{name} does not start, because a reference in a Secret or ConfigMap is not resolved{}.",
+                "{name} does not start, because a reference cannot be resolved{}.",
                 after_colon(Some(split(message).0))
             ),
             Self::VariableMissing { container, message } => format!(

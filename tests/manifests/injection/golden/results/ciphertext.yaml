@@ -42,6 +42,10 @@ spec:
       value: app/CIPHERTEXT
     - name: BARE_TOKEN
       value: 'true'
+    - name: POD_TEXT_0
+      value: |-
+        app variable ESCAPED
+        vault::v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-init

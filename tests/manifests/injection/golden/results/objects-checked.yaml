@@ -53,8 +53,6 @@ spec:
         configmap/settings required envFrom APP_
         env PASSWORD
         secret/db required key 0 password
-    - name: UNRESOLVED_REFERENCES
-      value: warn
     - name: BARE_TOKEN
       value: 'true'
     image: localhost/kubernetes-vault/init:golden

@@ -79,8 +79,6 @@ spec:
         secret/db required key 0 password
     - name: SETTINGS_FROM_LABEL
       value: 'true'
-    - name: UNRESOLVED_REFERENCES
-      value: refuse
     - name: DUPLICATE_VARIABLES
       value: first
     - name: DUPLICATE_VARIABLES

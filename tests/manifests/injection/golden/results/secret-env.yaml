@@ -81,6 +81,10 @@ spec:
       value: 'true'
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
+    - name: POD_TEXT_0
+      value: |-
+        worker variable URL
+        amqp://$$(VAULT_REFERENCE_1_1)@queue
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-init

@@ -58,6 +58,14 @@ spec:
       value: 'true'
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
+    - name: POD_TEXT_0
+      value: |-
+        app variable INSIDE
+        postgres://app:$$(VAULT_REFERENCE_1_1)@$$(HOST)/$$$${vault:a/b#c}
+    - name: POD_TEXT_1
+      value: |-
+        app variable ESCAPED
+        vault::secret/shop/db#password
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-init

@@ -4,28 +4,47 @@ metadata:
   annotations:
     backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
     pod.boostport.com/vault-approle: shop.db
+    pod.boostport.com/vault-containers: step
     pod.boostport.com/vault-init-container: vault-init
-    pod.boostport.com/vault-secret-env: |
-      PASSWORD=secret/shop/db#password URL=redis://:${vault:secret/shop/cache#password encode=url}@cache
+    pod.boostport.com/vault-literal-env: 'false'
+    pod.boostport.com/vault-secret-env: app/KEY=secret/shop/deploy#key
   labels:
     pod.boostport.com/vault-approle: shop.db
+    tekton.dev/taskRun: build
   name: web
 spec:
   automountServiceAccountToken: false
   containers:
+  - env:
+    - name: KEY
+      valueFrom:
+        fileKeyRef:
+          key: KEY
+          optional: false
+          path: app.env
+          volumeName: vault-env
+    envFrom:
+    - secretRef:
+        name: db
+    image: app
+    imagePullPolicy: Always
+    name: app
+    resources: {}
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
   - env:
     - name: VAULT_REFERENCE_0_1
       valueFrom:
         fileKeyRef:
           key: VAULT_REFERENCE_0_1
           optional: false
-          path: app.env
+          path: step.env
           volumeName: vault-env
-    - name: PASSWORD
-      value: secret/shop/db#password URL=redis://:$(VAULT_REFERENCE_0_1)@cache
+    - name: TITLE
+      value: Use $(VAULT_REFERENCE_0_1)
     image: app
     imagePullPolicy: Always
-    name: app
+    name: step
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
@@ -41,13 +60,21 @@ spec:
     - name: CALL_AFTER
       value: 2s
     - name: SECRET_ENV
-      value: 'app/VAULT_REFERENCE_0_1=secret/shop/cache#password encode=url # in PASSWORD'
-    - name: JOINED_LINES_VARIABLE
-      value: PASSWORD
+      value: |-
+        app/KEY=secret/shop/deploy#key
+        step/VAULT_REFERENCE_0_1=secret/shop/deploy#key # in TITLE
+    - name: POD_OBJECTS
+      value: "container app\nsecret/db required envFrom \nenv KEY\ncontainer step"
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: ADDED_VARIABLES
+      value: app/KEY
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
+    - name: POD_TEXT_0
+      value: |-
+        step variable TITLE
+        Use $$(VAULT_REFERENCE_0_1)
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-init
@@ -77,6 +104,9 @@ spec:
       readOnly: true
     - mountPath: /vault/env
       name: vault-env
+    - mountPath: /vault/objects/secret/db
+      name: vault-object-0
+      readOnly: true
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -113,3 +143,8 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - name: vault-object-0
+    secret:
+      defaultMode: 292
+      optional: true
+      secretName: db
