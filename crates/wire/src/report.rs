@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn report_is_parsed_from_its_query() {
         let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
-             &rolled-back&null-value&kept-escape&certificate-expired&refused-value=quote:password";
+             &rolled-back&null-value&kept-escape&certificate-expired&refused-value=other:password";
         assert_eq!(Report::parse(full).unwrap().query(), full);
 
         for failure in Failure::ALL {

@@ -10,7 +10,7 @@ use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use serde_json::json;
 
 use crate::support::fake_vault::{Answer, FakeVault, denied, errors};
-use crate::support::harness::sandboxed_test;
+use crate::support::harness::{Init, sandboxed_test};
 use crate::support::rig::{ACCEPTED, OFTEN, Rig, answer};
 use crate::support::secrets::{SecretVolumes, engines};
 
@@ -92,12 +92,12 @@ sandboxed_test!(truststore_changes_only_with_its_certificates, async {
     assert_ne!(store(), first);
 });
 
-sandboxed_test!(key_of_another_certificate_gets_a_warning, async {
-    let vault = FakeVault::start(|path, _| engines(path)).await;
+sandboxed_test!(key_of_another_certificate_stops_the_pod, async {
     let lines = "a=pki/issue/app#full_chain\nb=pki/issue/app?private_key_format=pkcs8#private_key";
-    let end = SecretVolumes::new().deliver(&vault, lines).await;
-    assert!(end.message.ends_with("\nkey-mismatch=pki/issue/app differ in private_key_format"), "{}", end.message);
-    assert_eq!(end.code, Some(0));
+    let end = Init::start(&[("SECRET_FILES", lines)]).end().await;
+
+    assert!(end.message.contains("pki/issue/app differ in private_key_format"), "{}", end.message);
+    assert_eq!(end.code, Some(2));
 });
 
 sandboxed_test!(wrong_reference_to_a_certificate_names_the_right_one, async {

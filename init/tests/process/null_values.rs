@@ -70,8 +70,7 @@ sandboxed_test!(last_files_stay_when_a_key_becomes_null, async {
     .await;
     let mut keep = rig.start(&[KV_FILE, OFTEN]).await;
 
-    let report = rig.controller.report(ACCEPTED).await;
-    assert!(report.starts_with("failure=not-written"), "{report}");
+    while rig.controller.report(ACCEPTED).await != "failure=not-written&refused-value=other:k" {}
     assert!(keep.wait_for_log("kv/a#k: the key is null in Vault").await.contains("The last files stay."));
     assert_eq!(rig.volumes.file("a"), "CANARY-0");
 });

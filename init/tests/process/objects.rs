@@ -149,29 +149,6 @@ sandboxed_test!(edit_gets_no_reference_of_another_object, async {
     assert_eq!(objects.copy("page"), "public");
 });
 
-sandboxed_test!(cut_value_and_missing_key_get_warnings, async {
-    let controller = FakeController::start().await;
-    let vault = FakeVault::start(|path, n| match path {
-        "kv/data/a" => kv("CANARY#a"),
-        "kv/data/b" => kv(if n == 0 { "CANARY" } else { "CANARY b" }),
-        RENEW => lease(21_600),
-        _ => engines(path),
-    })
-    .await;
-    let objects =
-        Objects::new("a=${vault:kv/a#k encode=none}\nb=${vault:kv/a#k}\nc=${vault:kv/a/k}\nd=${vault:kv/b#k}");
-    let volumes = SecretVolumes::new();
-    let env = objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SECRET_REFRESH_INTERVAL", "1s")]);
-    let end = volumes.pushed(&vault, &env).await.end().await;
-    let expected = "attempt=a1\nno-key=secret/a, key config, line 3\nnot-encoded=secret/a, key config, line 2";
-    assert_eq!((end.code, end.message.as_str()), (Some(0), expected));
-
-    let env = [&env[..], &[variable(&controller.identity)]].concat();
-    let mut keep = Init::start_in(end.directory, &volumes.variables(&env), &["keep"]);
-    assert_eq!(controller.report(ACCEPTED).await, "not-encoded");
-    keep.wait_for_log("The value in secret/a, key config, line 4").await;
-});
-
 sandboxed_test!(object_without_references_is_copied, async {
     let vault = FakeVault::start(|path, _| if path == RENEW { lease(21_600) } else { engines(path) }).await;
     let (objects, volumes) = (Objects::new(""), SecretVolumes::new());

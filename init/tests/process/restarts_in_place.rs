@@ -240,8 +240,11 @@ sandboxed_test!(no_restart_gives_a_reference_as_text, async {
     objects.edit("a", &[("config", "vault:kv/missing#k")]);
     let end = rig.pod.run(files, &rig.volumes.variables(&env), &[]).end().await;
     assert!(end.code == Some(2) && end.message.contains("put a reference into secret/a, key config"), "{}", end.log);
+});
 
-    objects.edit("a", &[("config", "it's")]);
+sandboxed_test!(keep_does_not_restart_into_a_reference, async {
+    let objects = Objects::new("it's");
+    let env = objects.variables(&[USER, RESTART_CONTAINERS, ("SECRET_RESOLVE", "secret/a")]);
     let rig = Rig::with(with_one_short_lease).await;
     let files = rig.init(tempfile::tempdir().unwrap(), &env).await;
     objects.edit("a", &[("config", "vault:kv/a#k")]);

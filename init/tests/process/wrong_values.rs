@@ -17,7 +17,9 @@ sandboxed_test!(keep_leaves_the_files_and_names_the_key, async {
 
     rig.set(1);
     keep.wait_for_log("${vault:kv/a#k encode=shell}").await;
-    assert_eq!(rig.controller.report(ACCEPTED).await, "failure=not-written&refused-value=other:k");
+    for report in ["refused-value=other:k", "failure=not-written&refused-value=other:k"] {
+        assert_eq!(rig.controller.report(ACCEPTED).await, report, "no restart may be requested");
+    }
     assert_eq!([objects.copy("config"), rig.volumes.file("a")], ["PASSWORD=CANARY-0\n", "CANARY-0"]);
 });
 

@@ -12,7 +12,7 @@ const BACKUP: &str = "backup.velero.io/backup-volumes";
 pub(super) async fn completed(bed: &Testbed) -> Result<()> {
     with_release(bed, "charts", &["--set=calls.enabled=true"], async |release| {
         environment::replaced(release).await.context("vault-secret-env")?;
-        environment::doubtful_texts(release).await.context("texts that need a warning")?;
+        environment::doubtful_texts(release).await.context("doubtful texts")?;
         environment::inside_values(release).await.context("references inside values")?;
 
         environment::certificates(release).await.context("certificates for the pod")?;

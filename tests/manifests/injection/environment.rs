@@ -57,7 +57,7 @@ pub(super) async fn inside_values(release: &Release<'_>) -> Result<()> {
 }
 
 pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
-    for (text, is_warned) in [
+    for (text, is_refused) in [
         ("postgres://app:vault:secret/a#k@db", true),
         ("-Xmx1g -Ddb.password=vault:2fa/a#k", true),
         ("${ vault:secret/a#k }", true),
@@ -72,12 +72,15 @@ pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
         let silent = [("literal-env", "true"), ("unresolved-references", "ignore")];
         for options in [&[][..], &silent[..1], &silent[1..]] {
             let stored = release.accepted(&pod(options, with_env(&[("A", text)]))).await?;
-            let has_warning = init_variable(&stored, "NO_BRACES_VARIABLE")["value"] == "app/A";
-            ensure!(has_warning == (is_warned && options.is_empty()), "{text} with {options:?}");
+            let passed = init_variable(&stored, "POD_TEXT_0")["value"].as_str().unwrap_or_default().replace("$$", "$");
+
+            let is_checked = init_variable(&stored, "UNRESOLVED_REFERENCES").is_null();
+            let has_reference = references::text::first_unresolved(&passed).is_some();
+            ensure!((is_checked && has_reference) == (is_refused && options.is_empty()), "{text} with {options:?}");
         }
     }
 
-    for (lines, is_warned) in [
+    for (lines, is_refused) in [
         ("A=secret/a#k B=b:${vault:secret/b#k}", true),
         ("A=secret/a#k b=b:${vault:secret/b#k}", true),
         ("A=a:${vault:secret/a#k} app/b=secret/b#k", true),
@@ -85,11 +88,14 @@ pub(super) async fn doubtful_texts(release: &Release<'_>) -> Result<()> {
         ("A=a:${vault:secret/a#k encode=url}\nB=secret/b#k", false),
         ("A=user=${vault:secret/a#k} password=${vault:secret/b#k} url=http://a/#b", false),
     ] {
-        let stored = release.accepted(&pod(&[("secret-env", lines)], with_env(&[]))).await?;
-        ensure!((init_variable(&stored, "JOINED_LINES_VARIABLE")["value"] == "A") == is_warned, "{lines}");
+        let given = pod(&[("secret-env", lines)], with_env(&[]));
+        if is_refused {
+            release.refuses(&given, &["seems to contain the next line"]).await?;
+        } else {
+            release.accepted(&given).await?;
+        }
 
-        let ignoring = pod(&[("secret-env", lines), ("unresolved-references", "ignore")], with_env(&[]));
-        ensure!(init_variable(&release.accepted(&ignoring).await?, "JOINED_LINES_VARIABLE").is_null(), "{lines}");
+        release.accepted(&pod(&[("secret-env", lines), ("unresolved-references", "ignore")], with_env(&[]))).await?;
     }
     Ok(())
 }

@@ -99,7 +99,7 @@ fn annotations() -> Vec<(Value, &'static str)> {
         (&[FILES, ("discard-token", "true"), ("credentials", "token")], "does not see the token"),
         (&[("resolve", "db")], "must list objects as secret/NAME or configmap/NAME"),
         (&[("resolve", "secret/../a")], "must list objects as secret/NAME or configmap/NAME"),
-        (&[("unresolved-references", "off")], "must be refuse, warn or ignore"),
+        (&[("unresolved-references", "off")], "must be refuse or ignore"),
         (&[FILES, ("secrets-path", "etc")], "must be an absolute path"),
         (&[FILES, ("secrets-path", "/")], "must be an absolute path"),
         (&[FILES, ("secrets-path", "/etc/..")], "must be an absolute path"),

@@ -47,7 +47,7 @@ fn a_failed_secret_is_named_until_the_next_delivery() {
 fn a_refused_reference_has_its_annotation() {
     let refused = after(failure(2, "reference: The pod reads it from secret/a, key b. Add the annotation `c: d`."));
     assert_eq!((refused.kind(), refused.delivery_status()), ("referenceNotResolved", DeliveryStatus::Stuck));
-    says(&refused, &["is not resolved: The pod reads it from secret/a, key b."]);
+    says(&refused, &["cannot be resolved: The pod reads it from secret/a, key b."]);
     assert_eq!(refused.advice(&name())[0], "Add the annotation `c: d`.");
     assert_eq!(after(failure(2, "configuration: Invalid SECRET_ENV")), Conclusion::InitFailed(2));
 }
