@@ -11,7 +11,7 @@ use super::REFERENCE;
 pub(super) struct InString {
     /// The reference is between two of these.
     pub(super) quote: Option<char>,
-    /// The reference follows `=`, and these characters would end or change that setting.
+    /// These characters would end or change the setting or the `${...}` that the reference is in.
     separators: String,
 }
 
@@ -42,15 +42,23 @@ pub(super) fn find(text: &str, content: Range<usize>) -> BTreeMap<usize, InStrin
     let mut found = BTreeMap::new();
     let mut open = None;
     let mut previous = ' ';
+    // As in `${NAME:-...}` of a shell, or `${NAME:...}` of Spring.
+    let mut is_default = false;
     for (index, c) in string.char_indices() {
         match c {
             '"' | '\'' if open == Some(c) => open = None,
             // An apostrophe follows a letter.
             '"' | '\'' if open.is_none() && !previous.is_alphanumeric() && previous != REFERENCE => open = Some(c),
+            '{' if previous == '$' => is_default = true,
+            '}' => is_default = false,
             REFERENCE => {
                 let quote = Some(previous).filter(|previous| matches!(previous, '"' | '\'')).or(open);
                 let is_setting = quote.is_none() && previous == '=';
-                let separators = if is_setting { separators.clone() } else { String::new() };
+                let mut separators = if is_setting { separators.clone() } else { String::new() };
+                if is_default {
+                    separators += "{}'";
+                }
+
                 found.insert(content.start + index, InString { quote, separators });
             }
             _ => {}

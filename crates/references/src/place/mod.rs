@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 use self::in_string::InString;
 pub use self::refusal::Refusal;
-use self::syntax::Syntax;
+use self::syntax::{Syntax, breaks_line};
 use self::tokens::{Span, span_at};
 use self::url::UrlPart;
 use crate::encoding::{self, Encoding};
@@ -61,6 +61,7 @@ pub struct Place {
     url: Option<UrlPart>,
     /// The string holds JSON, whose escapes come before those of the file.
     is_in_json: bool,
+    is_in_file: bool,
 }
 
 /// The characters next to a reference in its string. There is none at the start or the end.
@@ -110,6 +111,8 @@ impl Outline {
         for &(offset, encoding) in &self.references {
             let is_named = encoding.is_some_and(Encoding::is_format);
             let format = if is_named { encoding } else { told };
+            // `json` also states that only the file's own quotes surround the value.
+            let is_named = is_named || encoding == Some(Encoding::Json);
             let spans = by_format
                 .entry((format.map(Encoding::name), is_named))
                 .or_insert_with(|| format.map(|format| formats::spans(format, text, is_named)).unwrap_or_default());
@@ -124,6 +127,7 @@ impl Outline {
                 in_string: span.in_string_at(offset),
                 url: urls.get(&offset).copied(),
                 is_in_json: false,
+                is_in_file: matches!(holder, Holder::File { .. }),
             };
             places.push(place.with_its_encoding(holder, span.quotes));
         }
@@ -142,6 +146,7 @@ impl Place {
             in_string: InString::default(),
             url: None,
             is_in_json: false,
+            is_in_file: false,
         }
     }
 
@@ -149,7 +154,6 @@ impl Place {
     fn with_its_encoding(mut self, holder: Holder<'_>, quotes: Quotes) -> Self {
         let Some(encoding) = self.encoding else { return self };
         let is_unknown = matches!(self.syntax, Syntax::Unknown(_) | Syntax::Comment);
-        let is_variable = matches!(holder, Holder::Variable);
 
         match encoding {
             Encoding::None => return Self::without_format(self.encoding),
@@ -162,7 +166,7 @@ impl Place {
             }
             Encoding::Json => return self.with_json(holder, quotes),
             // `$(NAME)` may put a variable between quotes that its own text lacks.
-            Encoding::Shell | Encoding::Mysql(_) if is_variable && quotes != Quotes::Single => {
+            Encoding::Shell | Encoding::Mysql(_) if !self.is_in_file && quotes != Quotes::Single => {
                 self.syntax = Syntax::Escaped(encoding);
             }
             Encoding::Xml if matches!(self.syntax, Syntax::Cdata) => {}
@@ -183,13 +187,15 @@ impl Place {
             self.in_string.quote = None;
         }
 
+        let is_script = formats::has_escapes_in_single_quotes(holder);
         let reads_escapes = match quotes {
             Quotes::Double | Quotes::Unclear => true,
-            Quotes::Single => formats::has_escapes_in_single_quotes(holder),
+            Quotes::Single => is_script,
             Quotes::None => false,
         };
         match self.syntax {
             Syntax::Comment => self.syntax = Syntax::JsonString,
+            Syntax::Unknown(unknown) if reads_escapes && !is_script => self.syntax = unknown.with_json_escapes(),
             Syntax::Unknown(_) if reads_escapes => self.syntax = Syntax::JsonString,
             Syntax::Unknown(_) if self.is_in_json => self.syntax = Syntax::Plain,
             _ => {}
@@ -225,6 +231,12 @@ impl Place {
         }
         if self.is_in_json {
             text = encoding::json(&text).into();
+        }
+
+        // `json` also escapes what only a variable cannot hold.
+        let needs_no_escape = self.is_in_file && !text.contains(|c| breaks_line(c) || matches!(c, '"' | '\\' | '\t'));
+        if matches!(self.syntax, Syntax::JsonString) && self.encoding != Some(Encoding::Json) && needs_no_escape {
+            return Syntax::Plain.write(&text, self.edges);
         }
 
         self.syntax.write(&text, self.edges)

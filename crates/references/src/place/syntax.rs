@@ -24,17 +24,21 @@ pub(super) enum Syntax {
     /// Without quotes, in JSON or TOML.
     JsonValue,
     TomlLiteral,
+    /// In three single quotes.
+    TomlLongLiteral,
     YamlPlain {
         is_in_brackets: bool,
     },
     YamlSingle,
+    /// In quotes that span lines.
+    YamlFolded(Quotes),
     /// A line of a block that has only references.
     YamlBlock {
         indent: usize,
         keeps_lines: bool,
         keeps_last_break: bool,
     },
-    Xml,
+    Xml(Quotes),
     Cdata,
     /// After the separator of a properties file.
     PropertyValue,
@@ -54,7 +58,7 @@ impl Syntax {
         let text = match *self {
             Self::Whole | Self::Plain => as_it_is(true),
             Self::Comment => as_it_is(stays_in_comment(value)),
-            Self::Unknown(unknown) => Some(as_it_is(unknown.holds(value, edges)).ok_or(Refusal::UnknownFormat)?),
+            Self::Unknown(unknown) => Some(unknown.write(value, edges).ok_or(Refusal::UnknownFormat)?),
             Self::Escaped(encoding) => {
                 return Ok(Written {
                     bytes: encoding.apply(value.as_bytes())?.to_vec().into(),
@@ -69,12 +73,16 @@ impl Syntax {
             Self::YamlSingle if !value.contains(breaks_line) => Some(value.replace('\'', "''")),
             Self::TomlLiteral if !value.contains(|c| breaks_line(c) || c == '\'') => as_it_is(true),
             Self::YamlSingle | Self::TomlLiteral => return in_other_quotes(Some(in_double_quotes()), edges),
+            Self::YamlFolded(_) if yaml::is_folded(value, edges) => None,
+            Self::YamlFolded(Quotes::Single) => return Self::YamlSingle.write(value, edges),
+            Self::YamlFolded(_) => Some(json(value)),
+            Self::TomlLongLiteral => as_it_is(stays_in_long_literal(value)),
             Self::YamlBlock { indent, keeps_lines, keeps_last_break } => {
                 yaml::in_block(value, indent, keeps_lines, keeps_last_break)
             }
 
-            Self::Xml if stays_in_xml(value) => as_it_is(true),
-            Self::Xml => Some(xml(value)?),
+            Self::Xml(quotes) if stays_in_xml(value, quotes, edges) => as_it_is(true),
+            Self::Xml(_) => Some(xml(value)?),
             Self::Cdata if !value.contains(|c| breaks_line(c) || c == '>') && !value.ends_with(']') => as_it_is(true),
             Self::Cdata => Some(format!("]]>{}<![CDATA[", xml(value)?)),
             Self::PropertyValue => as_it_is(stays_in_properties(value)).or_else(|| Some(properties(value))),
@@ -121,18 +129,39 @@ fn stays_in_comment(value: &str) -> bool {
     !has_end && !value.contains(|c| breaks_line(c) || matches!(c, '"' | '\'' | '\\'))
 }
 
-fn stays_in_xml(value: &str) -> bool {
-    !value.contains(|c| breaks_line(c) || "&<\"'\t".contains(c)) && !value.contains("]>")
+/// TOML drops a line break after the opening quotes.
+fn stays_in_long_literal(value: &str) -> bool {
+    let has_plain_ends = !value.starts_with(['\n', '\'']) && !value.ends_with('\'');
+
+    has_plain_ends && !value.contains("'''") && !value.contains(|c| breaks_line(c) && c != '\n')
+}
+
+fn stays_in_xml(value: &str, quotes: Quotes, edges: Edges) -> bool {
+    let special = match quotes {
+        Quotes::Double => "&<\"\t\n",
+        Quotes::Single => "&<'\t\n",
+        Quotes::None | Quotes::Unclear => "&<",
+    };
+    let may_end_cdata = value.contains("]>") || value.starts_with('>') && edges.before == Some(']');
+
+    !may_end_cdata && !value.contains(|c| breaks_line(c) && c != '\n' || special.contains(c))
 }
 
 fn stays_in_properties(value: &str) -> bool {
     !value.starts_with(' ') && value.chars().all(|c| c == ' ' || c.is_ascii_graphic() && c != '\\')
 }
 
-fn is_shell_word(value: &str) -> bool {
-    let is_home = value.starts_with('~') || value.contains(":~");
+/// Whether bash may read a home directory or a list, as in `~` or `{a,b}`. It also does that after `export`.
+pub(super) fn has_home_or_list(value: &str) -> bool {
+    let in_braces = value.split_once('{').and_then(|(_, rest)| rest.rsplit_once('}'));
+    let is_list = in_braces.is_some_and(|(items, _)| items.contains(',') || items.contains(".."));
 
-    !is_home && !value.contains(|c: char| c.is_whitespace() || c.is_control() || "\"'\\#$;&|<>()`".contains(c))
+    is_list || value.starts_with('~') || value.contains(":~") || value.contains("=~")
+}
+
+fn is_shell_word(value: &str) -> bool {
+    !has_home_or_list(value)
+        && !value.contains(|c: char| c.is_whitespace() || c.is_control() || "\"'\\#$;&|<>()`".contains(c))
 }
 
 fn in_shell(value: &str, quotes: Quotes, edges: Edges) -> String {
@@ -151,7 +180,10 @@ fn in_mysql(value: &str, quotes: Quotes, edges: Edges) -> Option<String> {
     if quotes != Quotes::None {
         return Some(mysql(value, quotes));
     }
-    if value.trim() == value && !value.contains(|c: char| c.is_control() || "#\"'\\".contains(c)) {
+
+    // MariaDB trims the value as Latin-1, in which the last byte of `à` is a space.
+    let has_plain_ends = value.trim() == value && value.as_bytes().last() != Some(&0xa0);
+    if has_plain_ends && !value.contains(|c: char| c.is_control() || "#\"'\\".contains(c)) {
         return Some(value.to_owned());
     }
 

@@ -154,3 +154,14 @@ pub(super) fn closing(text: &str, start: usize, mark: &str, has_escapes: bool) -
 
     None
 }
+
+/// Returns the delimiter of the here-document that follows this line, and whether a shell expands its text.
+pub(super) fn here_document(line: &str) -> Option<(&str, bool)> {
+    let (before, rest) = line.split_once("<<")?;
+    let rest = rest.trim_start_matches(['-', ' ']);
+    let unquoted = rest.trim_start_matches(['\\', '"', '\'']);
+    let word = unquoted.split([' ', '"', '\'', ';', '|', '>', ')']).next()?;
+
+    let is_word = word.starts_with(|c: char| c.is_alphabetic() || c == '_');
+    (is_word && !before.trim_start().starts_with('#')).then_some((word, unquoted == rest))
+}

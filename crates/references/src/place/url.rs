@@ -17,6 +17,9 @@ const LITERAL_SCHEMES: [&str; 5] = ["file", "gs", "s3", "s3a", "unix"];
 /// Of the JDBC drivers, these decode their URL.
 const DECODING_DRIVERS: [&str; 2] = ["jdbc:mysql", "jdbc:postgresql"];
 
+/// A shell removes these quotes around a reference, so the URL goes on after them. `encode=shell` adds them.
+const IN_SHELL_QUOTES: [&str; 3] = ["\"\0\"", "'\"\0\"'", "'\0'"];
+
 #[derive(Clone, Copy)]
 pub(super) struct UrlPart {
     part: Part,
@@ -54,13 +57,25 @@ pub(super) fn parts(text: &str) -> BTreeMap<usize, UrlPart> {
 
         earlier = start + "://".len();
         let rest = &text[earlier..starts.peek().copied().unwrap_or(text.len())];
-        let rest = rest.split(|c: char| c.is_whitespace() || "\"'<>`\\".contains(c)).next().unwrap_or_default();
+        let rest = rest[..url_length(rest)].trim_end_matches(['"', '\'']);
         for (index, part) in references_in(rest) {
             found.insert(earlier + index, UrlPart { part, is_decoded, is_last: index + 1 == rest.len() });
         }
     }
 
     found
+}
+
+fn url_length(text: &str) -> usize {
+    let mut rest = text;
+    loop {
+        rest = rest.trim_start_matches(|c: char| !c.is_whitespace() && !"\"'<>`\\".contains(c));
+
+        match IN_SHELL_QUOTES.iter().find_map(|reference| rest.strip_prefix(reference)) {
+            Some(after) => rest = after,
+            None => return text.len() - rest.len(),
+        }
+    }
 }
 
 /// `rest` follows `://`.
@@ -118,12 +133,10 @@ impl UrlPart {
 
         let decoded =
             if is_encoded(value) && self.keeps(value) { percent_decode(value).collect() } else { value.to_vec() };
-        if self.part != Part::Path {
-            return Some(url(&decoded).into_bytes());
-        }
+        let segments: Vec<String> = decoded.split(|byte| *byte == b'/' && self.part == Part::Path).map(url).collect();
 
-        let segments: Vec<String> = decoded.split(|byte| *byte == b'/').map(url).collect();
-        Some(segments.join("/").into_bytes())
+        // A shell may expand `~`.
+        Some(segments.join("/").replace('~', "%7E").into_bytes())
     }
 
     fn keeps(self, value: &[u8]) -> bool {
@@ -142,7 +155,9 @@ impl UrlPart {
             Part::Fragment => b"&+;:@/?",
         };
 
-        let is_name = |byte: &u8| self.part == Part::Host && !byte.is_ascii();
+        let is_letters = |text: &str| text.chars().all(|c| c.is_ascii() || c.is_alphanumeric());
+        let is_host_name = self.part == Part::Host && str::from_utf8(value).is_ok_and(is_letters);
+        let is_name = |byte: &u8| is_host_name && !byte.is_ascii();
         let is_kept = |byte: &u8| byte.is_ascii_alphanumeric() || COMMON.contains(byte) || more.contains(byte);
         value.iter().all(|byte| is_kept(byte) || is_name(byte) || *byte == b'%' && is_encoded)
     }

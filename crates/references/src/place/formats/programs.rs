@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::encoding::Encoding;
 use crate::place::syntax::Syntax;
-use crate::place::tokens::{Grammar, Kind, Span, lines, span_at, tokens};
+use crate::place::tokens::{Grammar, Kind, Span, here_document, lines, span_at, tokens};
 use crate::place::{REFERENCE, unknown};
 use crate::text::Quotes;
 use crate::text::quotes::Reader;
@@ -36,6 +36,9 @@ pub(super) fn json_or_toml(text: &str, format: Encoding) -> Vec<Span> {
             }
             Kind::Quoted(Quotes::Single) if is_toml && !string.contains('\n') => {
                 spans.push(Span::new(text, content, Syntax::TomlLiteral).within(Quotes::Single));
+            }
+            Kind::Long(Quotes::Single) if is_toml && (has_only_references || !string.contains('\n')) => {
+                spans.push(Span::new(text, content, Syntax::TomlLongLiteral).within(Quotes::Single));
             }
             Kind::Quoted(_) | Kind::Long(_) => {}
         }
@@ -101,7 +104,7 @@ pub(super) fn shell(text: &str, is_named: bool) -> Vec<Span> {
 
         reader.read(&line[read..]);
         reader.read("\n");
-        delimiter = here_document(line);
+        delimiter = here_document(line).map(|(word, _)| word);
     }
 
     spans
@@ -118,8 +121,7 @@ fn shell_span(text: &str, offset: usize, quotes: Quotes, token: &Span, is_named:
 
     if quotes == Quotes::None {
         // The start of the span tells an assigned value from an argument.
-        let name = text[..offset].strip_suffix('=').and_then(|before| before.rsplit([' ', '\n', REFERENCE]).next());
-        let is_assigned = name.is_some_and(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+        let is_assigned = ends_with_assignment(&text[..offset]);
         let start = if is_assigned { offset } else { text.floor_char_boundary(offset.saturating_sub(1)) };
         return Some(Span::of_words(start..offset + 1, Syntax::Shell(quotes)));
     }
@@ -134,12 +136,11 @@ fn shell_span(text: &str, offset: usize, quotes: Quotes, token: &Span, is_named:
         .then(|| Span::new(text, content, Syntax::Shell(quotes)).within(quotes))
 }
 
-/// Returns the delimiter of the here-document that follows this line.
-fn here_document(line: &str) -> Option<&str> {
-    let (before, rest) = line.split_once("<<")?;
-    let word =
-        rest.trim_start_matches(['-', ' ', '\\', '"', '\'']).split([' ', '"', '\'', ';', '|', '>', ')']).next()?;
+/// After a command, `NAME=` starts an argument.
+fn ends_with_assignment(text: &str) -> bool {
+    let Some(text) = text.strip_suffix('=') else { return false };
+    let before = text.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    let before = before.strip_suffix("export ").unwrap_or(before).trim_end_matches([' ', '\t']);
 
-    let is_word = word.starts_with(|c: char| c.is_alphabetic() || c == '_');
-    (is_word && !before.trim_start().starts_with('#')).then_some(word)
+    before.is_empty() || before.ends_with('\n') && !before.ends_with("\\\n")
 }

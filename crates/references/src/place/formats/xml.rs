@@ -3,6 +3,7 @@
 use crate::place::REFERENCE;
 use crate::place::syntax::Syntax;
 use crate::place::tokens::{Span, until};
+use crate::text::Quotes;
 
 const CDATA: &str = "<![CDATA[";
 
@@ -22,7 +23,8 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
 
         offset = match c {
             '"' | '\'' if is_in_tag => {
-                let end = add(offset + 1, until(text, offset + 1, &rest[..1]), Syntax::Xml);
+                let quotes = if c == '"' { Quotes::Double } else { Quotes::Single };
+                let end = add(offset + 1, until(text, offset + 1, &rest[..1]), Syntax::Xml(quotes));
                 text.len().min(end + 1)
             }
             _ if is_in_tag => {
@@ -35,7 +37,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
                 is_in_tag = true;
                 offset + 1
             }
-            _ => add(offset, until(text, offset, "<"), Syntax::Xml),
+            _ => add(offset, until(text, offset, "<"), Syntax::Xml(Quotes::None)),
         };
     }
 

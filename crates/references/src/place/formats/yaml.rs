@@ -96,11 +96,11 @@ impl Scanner<'_> {
         let Some(end) = end else { return text.len() };
 
         self.note_key(end + 1);
-        if quote == '"' {
-            self.add(start..end, Syntax::JsonString, Quotes::Double) + 1
-        } else {
-            self.add(start..end, Syntax::YamlSingle, Quotes::Single) + 1
-        }
+
+        let (quotes, in_one_line) =
+            if quote == '"' { (Quotes::Double, Syntax::JsonString) } else { (Quotes::Single, Syntax::YamlSingle) };
+        let syntax = if text[start..end].contains('\n') { Syntax::YamlFolded(quotes) } else { in_one_line };
+        self.add(start..end, syntax, quotes) + 1
     }
 
     fn plain(&mut self) -> usize {
@@ -177,13 +177,25 @@ fn is_word_end(rest: &str) -> bool {
     rest.chars().next().is_none_or(|c| c.is_ascii_whitespace())
 }
 
+/// Whether the value may lose white space next to a line break, or leave an empty line.
+pub(in crate::place) fn is_folded(value: &str, edges: Edges) -> bool {
+    let [before, after] = [edges.before, edges.after].map(|edge| edge.is_some_and(char::is_whitespace));
+
+    before && value.starts_with([' ', '\t'])
+        || after && value.ends_with([' ', '\t'])
+        || before && after && value.is_empty()
+}
+
 /// Whether a plain scalar reads this value as it is.
 pub(in crate::place) fn holds_plain(value: &str, edges: Edges, is_in_brackets: bool) -> bool {
     let is_open = |edge: Option<char>| edge.is_none_or(|c| c.is_whitespace() || c == REFERENCE);
     let has_bad_start = is_open(edges.before) && value.starts_with([' ', '#'])
         || edges.before == Some(':') && value.starts_with(' ')
-        || edges.before.is_none() && !can_start_plain(value);
-    let has_bad_end = is_open(edges.after) && value.ends_with([' ', ':']);
+        || edges.before.is_none() && !can_start_plain(value, is_in_brackets);
+    let has_bad_end = is_open(edges.after) && value.ends_with([' ', ':'])
+        || is_open(edges.after) && edges.before == Some(':') && value.is_empty()
+        || matches!(edges.after, Some('\n' | '\r')) && is_folded(value, edges)
+        || edges.after == Some('#') && value.ends_with(' ');
 
     let is_special = |c| breaks_line(c) || c == '\t' || is_in_brackets && ",[]{}?".contains(c);
     let has_bad_middle = value.contains(is_special) || value.contains(": ") || value.contains(" #");
@@ -191,8 +203,11 @@ pub(in crate::place) fn holds_plain(value: &str, edges: Edges, is_in_brackets: b
     !has_bad_start && !has_bad_end && !has_bad_middle && !(edges.is_whole() && has_other_type(value))
 }
 
-fn can_start_plain(value: &str) -> bool {
+fn can_start_plain(value: &str, is_in_brackets: bool) -> bool {
     match value.chars().next() {
+        // At the start of a line, these end the document.
+        _ if value.starts_with("--- ") || value.starts_with("... ") => false,
+        Some(':') if is_in_brackets => false,
         Some('-' | '?' | ':') => !is_word_end(&value[1..]),
         Some(first) => !INDICATORS.contains(first),
         None => false,
@@ -224,7 +239,7 @@ pub(in crate::place) fn in_block(
     keeps_last_break: bool,
 ) -> Option<String> {
     let lines = if keeps_last_break { value.strip_suffix('\n').unwrap_or(value) } else { value };
-    let has_plain_ends = !lines.is_empty() && !lines.starts_with(char::is_whitespace) && !lines.ends_with('\n');
+    let has_plain_ends = !lines.is_empty() && !lines.starts_with([' ', '\t', '\n']) && !lines.ends_with('\n');
     let is_special = |c| breaks_line(c) && !(c == '\n' && keeps_lines);
 
     (has_plain_ends && !lines.contains(is_special)).then(|| value.replace('\n', &format!("\n{}", " ".repeat(indent))))
