@@ -162,13 +162,14 @@ test-seeds: ## 200 more seeds of the simulation
 test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug
 test-install: ## `cargo install --git`
 test-certificates: ## Java and nginx talk mutual TLS through a renewal and a new root CA
+test-parsers: ## the real parser of each format reads the value that Vault holds, or the init container refuses it
 test-arm64: ## the arm64 init container, in an emulator
 test-images: ## builds the images, and tests their init container
 test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
 test-release: ## a release has the same images, and its plugin starts
 test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
-REST := demo old-servers old-label updates comparison seeds seeded-bugs install certificates arm64 images nix registry release apps
+REST := demo old-servers old-label updates comparison seeds seeded-bugs install certificates parsers arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)

@@ -2,6 +2,7 @@
 
 mod check;
 pub(crate) mod lines;
+mod parsers;
 mod resolve;
 
 use tempfile::TempDir;

@@ -1,0 +1,277 @@
+//! A real parser reads exactly the value that Vault holds, or the init container has refused it.
+//!
+//! `make test-parsers` sets KV_PARSERS to the number of random values, and installs all parsers. Without that variable,
+//! the test uses fewer values, and only the parsers that need no package. KV_PARSERS_SEED selects other values.
+
+mod places;
+mod readers;
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use percent_encoding::percent_decode_str;
+
+use self::places::{FORMATS, Format, Holder, UNKNOWN};
+use self::readers::{Parser, Strings};
+use super::{MOUNTED, Mounted};
+use crate::secrets::plan::read;
+use crate::secrets::read_vault::values::Values;
+use crate::secrets::write_files::render::{Trees, render};
+use crate::variables::Command;
+
+/// Each place holds this without any help. What a parser reads with it shows where the value belongs.
+const MARKER: &str = "7351";
+
+/// The short run takes one of this many values.
+const SHORT_STEP: usize = 7;
+
+/// A shorter value may be a part of a refusal by chance.
+const DISTINCT_BYTES_MIN: usize = 6;
+
+const FAULTS_SHOWN_MAX: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    /// The file's name or the URL tells the format.
+    Told,
+    /// The reference names the right encoding, and the file's name tells nothing.
+    Named,
+    Unknown,
+    /// The reference names `json`, whatever the format is.
+    JsonTold,
+    JsonUnknown,
+}
+
+const WAYS: [Way; 5] = [Way::Told, Way::Named, Way::Unknown, Way::JsonTold, Way::JsonUnknown];
+
+/// A text that the init container has written.
+struct Case<'a> {
+    place: &'static str,
+    way: Way,
+    value: &'a str,
+    text: String,
+}
+
+/// The examples of each fault, by its place and its kind.
+type Faults = BTreeMap<String, Vec<String>>;
+
+#[test]
+fn parser_reads_the_value_or_it_is_refused() {
+    let number = |name| std::env::var(name).ok().map(|text| text.parse::<usize>().unwrap());
+    let count = number("KV_PARSERS");
+    let values = values::all(number("KV_PARSERS_SEED").unwrap_or(1) as u64, count.unwrap_or(100));
+    let values: Vec<String> = values.into_iter().step_by(if count.is_some() { 1 } else { SHORT_STEP }).collect();
+
+    let mut faults = Faults::new();
+    println!("{} values, exact / refused\n{:14}{}", values.len(), "", row(WAYS.map(|way| format!("{way:?}"))));
+    for format in &FORMATS {
+        let parsers = Vec::from_iter(format.parsers.iter().filter(|parser| count.is_some() || !parser.needs_package()));
+        if parsers.is_empty() {
+            continue;
+        }
+
+        let mut cases = Vec::new();
+        let counts = WAYS.map(|way| {
+            let (written, refused) = write_all(format, way, &values, &mut faults);
+            let counts = format!("{} / {refused}", written.len());
+            cases.extend(written);
+            counts
+        });
+
+        for parser in parsers {
+            compare(format, *parser, &cases, &mut faults);
+        }
+        println!("{:14}{}", format.name, row(counts));
+    }
+
+    for (fault, examples) in &faults {
+        println!("{fault}, {} times: {}", examples.len(), examples[..examples.len().min(FAULTS_SHOWN_MAX)].join(", "));
+    }
+    assert!(faults.is_empty(), "there are faults, so the table's counts of exact values are too high");
+}
+
+fn row(cells: [String; WAYS.len()]) -> String {
+    cells.map(|cell| format!("{:>15}", if cell == "0 / 0" { "-" } else { &cell })).concat()
+}
+
+impl Format {
+    fn text(&self, place: &str, reference: &str) -> String {
+        [self.around.0, &place.replace('R', reference), self.around.1].concat()
+    }
+
+    fn has(&self, way: Way, place: &str) -> bool {
+        let is_told = self.holder != UNKNOWN || self.encoding == "url";
+        let reads_json = matches!(self.encoding, "json" | "yaml" | "toml");
+        // `encode=json` adds quotes after `: `, which are a part of the value in other formats.
+        let gets_quotes = !reads_json && place.ends_with(": R");
+        // Only TOML's own rules make a string of a bare word.
+        let is_unknown = self.encoding != "url" && (self.encoding, place) != ("toml", "a = R");
+
+        match way {
+            Way::Told => is_told,
+            // `encode=shell` is invalid in the first two, and adds quotes to the text of a here-document.
+            Way::Named => self.encoding != "shell" || !["$(", "\"x\n", "<<"].iter().any(|start| place.contains(start)),
+            Way::Unknown => is_unknown,
+            Way::JsonTold => is_told && !gets_quotes,
+            // In double quotes, `encode=json` states that the unknown format reads these escapes.
+            Way::JsonUnknown => {
+                is_unknown && !gets_quotes && (reads_json || !place.contains('"') || place.contains("A=\""))
+            }
+        }
+    }
+}
+
+/// Returns what the init container has written, and how often it has refused.
+fn write_all<'a>(format: &Format, way: Way, values: &'a [String], faults: &mut Faults) -> (Vec<Case<'a>>, usize) {
+    let mut cases = Vec::new();
+    let mut refused = 0;
+
+    for &(place, holds) in format.places.iter().filter(|(place, _)| format.has(way, place)) {
+        let write = writer(format, place, way);
+        for value in values {
+            let refusal = match write(value) {
+                Ok(text) => {
+                    cases.push(Case { place, way, value, text });
+                    continue;
+                }
+                Err(refusal) => refusal,
+            };
+
+            refused += 1;
+            let mut add = |fault| {
+                let key = format!("{} {place:?}, {way:?}: {fault}", format.name);
+                faults.entry(key).or_default().push(format!("{value:?}"));
+            };
+            if value.len() >= DISTINCT_BYTES_MIN && refusal.contains(value) {
+                add("the refusal shows the value");
+            }
+            if places::is_word(value) || way == Way::Named && holds(value) {
+                add("refused, but the place can hold it");
+            }
+        }
+    }
+
+    (cases, refused)
+}
+
+/// Returns a function from Vault's value to the application's text, or to the refusal.
+fn writer(format: &Format, place: &str, way: Way) -> impl Fn(&str) -> Result<String, String> {
+    let reference = match way {
+        Way::Told | Way::Unknown => "kv/a#k".to_owned(),
+        Way::Named => format!("kv/a#k encode={}", format.encoding),
+        Way::JsonTold | Way::JsonUnknown => "kv/a#k encode=json".to_owned(),
+    };
+    let holder = match format.holder {
+        Holder::File(_) if !matches!(way, Way::Told | Way::JsonTold) => UNKNOWN,
+        holder => holder,
+    };
+
+    let text = format.text(place, &format!("${{vault:{reference}}}"));
+    let line = format!("app/VAULT_REFERENCE_0_1={reference}");
+    let pod_text = format!("app variable A\n{}", format.text(place, "$(VAULT_REFERENCE_0_1)"));
+    let in_secret = |description| [("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/a")];
+    let (key, variables) = match holder {
+        Holder::File(name) => (name, in_secret(MOUNTED)),
+        Holder::Key => ("k", in_secret("container app\nenv A\nsecret/a required key 0 k")),
+        Holder::Variable => ("k", [("SECRET_ENV", line.as_str()), ("POD_TEXT_0", &pod_text)]),
+    };
+
+    let path = format!("secret/a/{key}");
+    let contents = [(path.as_str(), text.as_bytes())];
+    let mounted = Mounted::new(if holder == Holder::Variable { &[] } else { &contents });
+    let plan = read(&mounted.get(&variables), Command::Init).map(Option::unwrap).map_err(|error| error.what);
+
+    move |value| {
+        let plan = plan.as_ref()?;
+        let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
+        let trees = render(plan, &[(0, &values)], &Trees::default()).map_err(|error| error.what)?;
+
+        let file = if let Holder::File(name) = holder { &trees.copies[0][name] } else { &trees.env["app.env"] };
+        let content = str::from_utf8(&file.content).unwrap();
+        let variable = || content.split('\'').nth(1).unwrap();
+        Ok(match holder {
+            Holder::File(_) => content.to_owned(),
+            Holder::Key => variable().to_owned(),
+            Holder::Variable => format.text(place, variable()),
+        })
+    }
+}
+
+fn compare(format: &Format, parser: Parser, cases: &[Case<'_>], faults: &mut Faults) {
+    let marked = BTreeMap::from_iter(format.places.iter().map(|(place, _)| (*place, format.text(place, MARKER))));
+    let texts: BTreeSet<&str> =
+        marked.values().chain(cases.iter().map(|case| &case.text)).map(String::as_str).collect();
+    let texts = Vec::from_iter(texts);
+    let results: BTreeMap<&str, Strings> = texts.iter().copied().zip(parser.read(&texts)).collect();
+
+    for case in cases {
+        let has_inner_url = format.encoding != "url" && case.place.contains("://");
+        let read = |text: &str| if has_inner_url { with_url_parts(&results[text]) } else { results[text].clone() };
+        let expected = read(&marked[case.place]).filter(|strings| strings.concat().contains(MARKER));
+        let expected = expected.unwrap_or_else(|| panic!("{parser:?} cannot read {:?}", case.place));
+
+        let found = read(&case.text).map(sorted);
+        let is_read = |value: &String| found == Some(sorted(expected.iter().map(|one| one.replace(MARKER, value))));
+        if !meanings(format, case).iter().any(is_read) && !is_kept_url_part(format, case) {
+            let key = format!("{} {:?}, {:?}: {parser:?} reads another value", format.name, case.place, case.way);
+            faults.entry(key).or_default().push(format!("{:?}", case.value));
+        }
+    }
+}
+
+fn sorted(strings: impl IntoIterator<Item = String>) -> Vec<String> {
+    let mut strings = Vec::from_iter(strings);
+    strings.sort();
+    strings
+}
+
+/// Splits each URL among the strings.
+fn with_url_parts(strings: &Strings) -> Strings {
+    let split = |string: &String| {
+        if !string.contains("://") {
+            return Some(vec![string.clone()]);
+        }
+
+        // A shell prints its words in brackets.
+        readers::url(string.trim_start_matches('[').trim_end_matches("][end]"))
+    };
+
+    Some(strings.as_ref()?.iter().map(split).collect::<Option<Vec<_>>>()?.concat())
+}
+
+/// What a parser may read in place of the marker.
+fn meanings(format: &Format, case: &Case<'_>) -> Vec<String> {
+    let mut meanings = vec![case.value.to_owned()];
+
+    // The block's own line break then is the value's.
+    if case.place.contains("|\n") {
+        meanings.extend(case.value.strip_suffix('\n').map(str::to_owned));
+    }
+
+    let is_escape = |rest: &str| rest.get(..2).is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
+    let is_encoded = case.value.contains('%') && case.value.split('%').skip(1).all(is_escape);
+    if is_encoded && case.place.contains("://") && !(case.way == Way::Named && format.encoding == "url") {
+        let decode = |value: &str| percent_decode_str(value).decode_utf8_lossy().into_owned();
+        meanings.extend([decode(case.value), decode(&case.value.replace('+', " "))]);
+    }
+
+    meanings
+}
+
+/// Whether the value stands unchanged for more than one part of a URL, as users intend with a host or a path.
+fn is_kept_url_part(format: &Format, case: &Case<'_>) -> bool {
+    let Case { place, value, .. } = case;
+    let has_query = value.split_once('?').is_some_and(|(_, query)| query.contains('='));
+
+    let has_more_parts = if place.contains("//R@") {
+        value.contains(':') && !value.contains(['/', '@', '?'])
+    } else if place.contains("@R/") {
+        (value.is_empty() || value.contains([':', '@', '/', '[', ']'])) && !value.contains('?')
+    } else if place.contains("//db/") && place.contains("/R") {
+        value.split('/').any(|segment| matches!(segment, "." | "..")) || has_query && place.ends_with('R')
+    } else {
+        false
+    };
+
+    has_more_parts && !value.contains('#') && case.text == format.text(place, value)
+}
