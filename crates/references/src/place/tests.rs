@@ -161,6 +161,7 @@ fn doubt_in_a_url_or_a_string_is_refused() {
     for (name, text, value, expected) in [
         ("", "postgres://R@db", "a:b/c", Refusal::Url),
         ("", "https://R/a", "b#c", Refusal::Url),
+        ("", "https://a/R", "b/../c#", Refusal::Url),
         ("", "jdbc:mariadb://a/b?password=R", "a&b", Refusal::Url),
         ("", "Server=a;Password=R", "a;b", Refusal::InString),
         ("", "host=a password=R", "a b", Refusal::InString),

@@ -127,7 +127,10 @@ impl UrlPart {
     /// `None` if a character of the value may be meant as a delimiter.
     pub(super) fn encode(self, value: &[u8]) -> Option<Vec<u8>> {
         let may_have_password = self.part == Part::UserInfo && value.contains(&b':');
-        if !self.encodes_all() || may_have_password || self.has_query(value) {
+        // Clients remove these segments, even with percent-encoding.
+        let has_dots =
+            self.part == Part::Path && value.split(|byte| *byte == b'/').any(|name| matches!(name, b"." | b".."));
+        if !self.encodes_all() || may_have_password || has_dots || self.has_query(value) {
             return None;
         }
 
