@@ -348,7 +348,8 @@ fn closed(body: &str) -> Result<Option<&str>, TextError> {
 fn position(before: &str, after: &str) -> Position {
     let ends_line = |rest: &str| rest.trim_start_matches(' ').chars().next().is_none_or(|c| "\r\n#".contains(c));
     let starts_yaml_value = before.ends_with(' ') && before.trim_end_matches(' ').ends_with([':', '-']);
-    if starts_yaml_value && ends_line(after.strip_prefix(',').unwrap_or(after)) {
+    // In YAML, a comment follows a space.
+    if starts_yaml_value && !after.starts_with('#') && ends_line(after.strip_prefix(',').unwrap_or(after)) {
         Position::UnquotedYamlValue
     } else if before.trim_end_matches([' ', '\t']).ends_with('=') && ends_line(after) {
         Position::AssignedValue

@@ -1,6 +1,6 @@
 //! Finds the references in a pod's spec: those that the init container reads, and those that stay text.
 
-use references::line::{self, Line, REFERENCES_MAX, TargetParser};
+use references::line::{self, FILES_MAX, Line, REFERENCES_MAX, TargetParser};
 use references::pod::{PodView, Value, has_entry};
 use references::text::{self, Piece};
 use references::variable::is_reference;
@@ -79,7 +79,7 @@ impl Declared {
 
         for text in line::split(text) {
             // The init container refuses a longer list, and the time of a verdict grows with its square.
-            if self.references.len() > REFERENCES_MAX {
+            if self.references.len() > FILES_MAX + 2 * REFERENCES_MAX {
                 self.has_hidden_references = true;
                 return;
             }

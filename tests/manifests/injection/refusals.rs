@@ -160,7 +160,7 @@ fn references() -> Vec<(Value, &'static str)> {
     let many: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), REFERENCE)).collect();
     let written_out = |options, env| pod(options, json!({"initContainers": [container("install", env)]}));
     all.extend([
-        (with(&many), "more than 256 references: use vault-secret-files"),
+        (with(&many), "more than 256 references in variables: use vault-secret-files"),
         (pod(&[("credentials", "secret-id")], with_env(&[("A", REFERENCE)])), "has no token for secrets"),
         (pod(&[], json!({"initContainers": [container("a", &[("A", "vault:a/b")])]})), "A of the container a is not"),
         (written_out(&[("init-container", "install")], &[]), "also needs pod.boostport.com/vault-approle"),

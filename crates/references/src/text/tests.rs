@@ -133,5 +133,5 @@ fn unquoted_yaml_value_is_recognised() {
         scan(&text).iter().any(|piece| matches!(piece, Piece::Reference { position: Position::UnquotedYamlValue, .. }))
     };
     assert!(["a: R", "a:  R \r\nb", "- R # c", "\"a\": R,\n"].into_iter().all(is_value));
-    assert!(!["a: \"R\"", "a: \"b: R\"", "a: bR", "a: R@b", "a:R", "a = R"].into_iter().any(is_value));
+    assert!(!["a: \"R\"", "a: \"b: R\"", "a: bR", "a: R@b", "a: R#b", "a:R", "a = R"].into_iter().any(is_value));
 }
