@@ -74,12 +74,12 @@ async fn with_last(last: &Release, profile: Profile) -> Result<()> {
     let mut differences = Box::pin(compare(last, profile, &workloads, &workloads)).await?;
 
     let mut unused = Vec::new();
-    for row in ALLOWED.iter().filter(|row| row.profiles.contains(&profile)) {
-        let allowed = differences.extract_if(.., |difference| row.covers(difference));
+    for row in ALLOWED {
+        let allowed = differences.extract_if(.., |difference| (row.covers)(difference));
         let names: BTreeSet<&str> = allowed.map(|difference| difference.workload.name.as_str()).collect();
 
-        println!("{profile:?}, {:?}: {}: {names:?}", row.reason, row.what);
-        if names.is_empty() {
+        println!("{profile:?}: {}: {names:?}", row.what);
+        if names.is_empty() && row.profiles.contains(&profile) {
             unused.push(row.what);
         }
     }
