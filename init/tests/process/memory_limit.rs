@@ -103,7 +103,8 @@ sandboxed_test!(unfinished_leases_count_and_end_with_the_token, async {
     let start = format!(r#"{{"lease_id":"a","lease_duration":60,"data":{}"#, large_value());
     let script =
         move |path: &str, _| if path.starts_with("db/") { Answer::Unfinished(start.clone()) } else { engines(path) };
-    let (vault, volumes) = (FakeVault::start(script).await, SecretVolumes::new());
+    let vault = FakeVault::start(script).await;
+    let volumes = SecretVolumes::new();
 
     let end = volumes.deliver(&vault, &lines(5, |n| format!("{n}=db/creds/{n}#k"))).await;
     volumes.assert_failed(&end, 10, TOO_LARGE);

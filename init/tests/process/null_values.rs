@@ -31,7 +31,8 @@ sandboxed_test!(reference_to_a_null_key_stops_the_pod, async {
 });
 
 sandboxed_test!(whole_secret_has_a_null_key_only_in_json, async {
-    let (vault, volumes) = (vault_with(WITH_NULL).await, SecretVolumes::new());
+    let vault = vault_with(WITH_NULL).await;
+    let volumes = SecretVolumes::new();
     let formats = ["json", "env", "export", "properties"];
     let lines = formats.map(|format| format!("{format}=kv/a format={format}\n")).concat();
 

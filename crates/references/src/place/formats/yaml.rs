@@ -38,7 +38,8 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
 impl Scanner<'_> {
     /// Returns the offset after the token that starts with `c`.
     fn token(&mut self, c: char) -> usize {
-        let (text, offset) = (self.text, self.offset);
+        let text = self.text;
+        let offset = self.offset;
         let is_indicator = is_word_end(&text[offset + c.len_utf8()..]);
 
         match c {
@@ -86,7 +87,8 @@ impl Scanner<'_> {
     }
 
     fn quoted(&mut self, quote: char) -> usize {
-        let (text, start) = (self.text, self.offset + 1);
+        let text = self.text;
+        let start = self.offset + 1;
         let mark = &text[self.offset..start];
 
         let mut end = closing(text, start, mark, quote == '"');
@@ -104,7 +106,8 @@ impl Scanner<'_> {
     }
 
     fn plain(&mut self) -> usize {
-        let (text, start) = (self.text, self.offset);
+        let text = self.text;
+        let start = self.offset;
         let mut end = self.plain_end(start);
         let is_key = self.note_key(end);
 
@@ -200,7 +203,7 @@ pub(in crate::place) fn holds_plain(value: &str, edges: Edges, is_in_brackets: b
     let is_special = |c| breaks_line(c) || c == '\t' || is_in_brackets && ",[]{}?".contains(c);
     let has_bad_middle = value.contains(is_special) || value.contains(": ") || value.contains(" #");
 
-    !has_bad_start && !has_bad_end && !has_bad_middle && !(edges.is_whole() && has_other_type(value))
+    !(has_bad_start || has_bad_end || has_bad_middle || edges.is_whole() && has_other_type(value))
 }
 
 fn can_start_plain(value: &str, is_in_brackets: bool) -> bool {
