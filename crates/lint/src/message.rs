@@ -336,8 +336,8 @@ pub(crate) fn in_argument() -> Message {
     error(
         "unresolved-field",
         "The container gets this reference as text, because a command line is not resolved.",
-        "Put the reference into an environment variable of the container, and write $(NAME) here. With a chart, write \
-         $(NAME) as the value, and add the variable to its list of extra variables.",
+        "Put the reference into an environment variable of the container, and write $(NAME) here, or \"$NAME\" in a \
+         shell script. With a chart, write that as the value, and add the variable to its list of extra variables.",
     )
 }
 
@@ -399,13 +399,17 @@ pub(crate) fn no_encoding(has_one: bool, risk: &Refusal, remedy: &str) -> Messag
     let cause = match risk {
         Refusal::UnknownFormat if has_one => "The encoding does not cover this place",
         Refusal::UnknownFormat => "The format of this place is unknown",
-        Refusal::Url => "The kubelet puts a variable into this URL without an encoding",
         _ => "The reference is a setting or in quotes inside a string",
     };
 
     let cause = format!("{cause}, so a value with a special character stops the pod.");
     let remedy = format!("{remedy}.");
     if has_one { advice("wrong-encoding", cause, remedy) } else { advice("no-encoding", cause, remedy) }
+}
+
+pub(crate) fn raw_expansion(remedy: &str) -> Message {
+    let cause = "The kubelet puts a secret here without escapes, so a value with a special character stops the pod.";
+    advice("no-encoding", cause, format!("{remedy}."))
 }
 
 pub(crate) fn not_decoded() -> Message {

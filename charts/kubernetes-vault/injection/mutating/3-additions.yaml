@@ -85,13 +85,16 @@
           c.?name.orValue(''))
   - name: hasBareToken
     expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
+  # See containerPatches. A webhook may keep only one definition of a name, which DUPLICATE_VARIABLES then shows.
+  - name: definesTwice
+    expression: variables.resolves && variables.keyRefs.exists(refs, refs.exists(ref, ref.object in variables.resolved))
   # The init container decides what these variables and arguments need: init/src/secrets/plan/pod_texts.rs. They may have a
-  # reference that stays text, or a URL with a variable in it. Argo's variable only repeats the step.
+  # reference that stays text, or `$(NAME)` of a secret. Argo's variable only repeats the step.
   - name: textPattern
     expression: |-
       (variables.hasLiteralEnv ? [] :
         (variables.ignoresReferences ? [] : [r'\$\{vault:|vault(:|%3A)[0-9]*[A-Za-z_~]\S*(/|%2F)']) +
-        (variables.hasSecrets ? [r'://\S*\$\('] : [])).join('|')
+        (variables.hasVariables || variables.definesTwice ? [r'\$\([A-Za-z_][\w.-]*\)'] : [])).join('|')
   # No variable can have NUL, so it joins the texts of all containers to one list.
   - name: podTexts
     expression: |-
@@ -102,9 +105,10 @@
           c.env.map(e, has(e.value) && (e.value.contains('vault') || e.value.contains('$(')) && e.name != 'ARGO_TEMPLATE' &&
               !e.value.matches(r'^\s*vault:|\$\{vault:') && e.value.matches(variables.textPattern),
             c.name + ' variable ' + e.name + '\n' + e.value) +
-          (variables.ownContainers[i].?command.orValue([]) + variables.ownContainers[i].?args.orValue([])).map(word,
-            (word.contains('vault') || word.contains('$(')) && word.matches(variables.textPattern),
-            c.name + ' argument\n' + word))
+          [variables.ownContainers[i].?command.orValue([]) + variables.ownContainers[i].?args.orValue([])].map(words,
+            words.transformList(j, word, (word.contains('vault') || word.contains('$(')) && word.matches(variables.textPattern),
+              c.name + (j > 0 && words[j - 1].startsWith('-') && words[j - 1].endsWith('c') &&
+                words.exists(k, shell, k < j && shell.matches('(^|/)(a|ba|da)?sh$')) ? ' script\n' : ' argument\n') + word))[0])
       ).join('\x00')).join('\x00').split('\x00').filter(text, text != '')
   # The lines of vault-secret-env that name their container, and may hide a variable of its envFrom.
   - name: addedVariables
@@ -125,9 +129,6 @@
             (dyn(c.mounts) + dyn(variables.newMounts[i])).exists(other, other.name != 'vault-secrets' &&
               ['', '/var'].exists(start, (other.mountPath + '/').startsWith(start + path))),
           c.name))[0]
-  # See containerPatches. A webhook may keep only one definition of a name, which DUPLICATE_VARIABLES then shows.
-  - name: definesTwice
-    expression: variables.resolves && variables.keyRefs.exists(refs, refs.exists(ref, ref.object in variables.resolved))
   # The kubelet expands nothing in the value of a fieldRef.
   - name: podEnv
     expression: |-

@@ -3,7 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use references::encoding::Encoding;
-use references::place::{Holder, Outline, Place, Refusal};
+use references::expansion;
+use references::place::{Holder, Outline, Place};
 use references::text::{self, Piece, Position};
 
 use crate::finding::{Findings, Location};
@@ -111,31 +112,40 @@ fn missing_quotes(reference: &Reference) -> &'static str {
     missing.and_then(Result::ok).unwrap_or_default()
 }
 
-/// Whether the kubelet would put this variable into a URL without the encoding that it needs there.
-pub(super) fn is_raw(found: &Found) -> bool {
-    let is_raw = |reference: &Reference| {
-        reference.position == Position::WholeValue
-            && !matches!(reference.encoding, Some(Encoding::Url | Encoding::None))
-    };
+/// Whether a variable has a secret without an encoding, and whether it has nothing else.
+pub(super) fn raw_secret(found: &Found) -> Option<bool> {
+    let reference = found.references.iter().find(|reference| reference.encoding.is_none())?;
 
-    found.references.iter().any(is_raw)
+    Some(reference.position == Position::WholeValue)
 }
 
-/// Advises on each `$(NAME)` in a URL, if `is_raw_variable` says so of its name.
+/// Advises on each `$(NAME)` that puts a secret where it needs escapes. `raw_secret_of` takes the name of a variable.
 pub(super) fn check_expansions(
-    text: &str,
-    is_raw_variable: impl Fn(&str) -> bool,
-    location: impl Fn() -> Location,
+    container: &Node,
+    raw_secret_of: impl Fn(&str) -> Option<bool>,
+    location: impl Fn(&Node) -> Location,
     findings: &mut Findings,
 ) {
-    if !text.contains("://") {
-        return;
-    }
+    let env = container.items_at(&["env"]);
+    let texts: HashMap<&str, &str> =
+        env.iter().filter_map(|one| one.text_at(&["name"]).zip(one.text_at(&["value"]))).collect();
+    let text_of = |name: &str| texts.get(name).copied().filter(|_| raw_secret_of(name).is_none());
+    let variables = expansion::Variables { text_of: &text_of, encoding_of: &|_| None };
 
-    for (name, place) in references::expansion::places(text, |_| None) {
-        if place.is_in_url() && is_raw_variable(name) {
-            let remedy = references::expansion::remedy(&format!("$({name})"));
-            findings.add(location(), message::no_encoding(false, &Refusal::Url, &remedy));
+    let arguments = Vec::from_iter(["command", "args"].into_iter().flat_map(|field| container.items_at(&[field])));
+    let words = Vec::from_iter(arguments.iter().map(|word| word.text().unwrap_or_default()));
+    let values = env.iter().filter_map(|variable| Some((None, variable.at(&["value"])?)));
+
+    for (index, node) in values.chain(arguments.iter().enumerate().map(|(index, node)| (Some(index), *node))) {
+        let Some(text) = node.text().filter(|text| text.contains("$(")) else { continue };
+        let is_script = index.is_some_and(|index| expansion::is_script(&words, index));
+
+        for one in expansion::uses(text, if is_script { expansion::SCRIPT } else { Holder::Variable }, &variables) {
+            let may_change =
+                |is_only_secret| if is_only_secret { !one.place.keeps_all() } else { one.place.is_in_url() };
+            if raw_secret_of(one.name).is_some_and(may_change) {
+                findings.add(location(node), message::raw_expansion(&expansion::remedy(&format!("$({})", one.name))));
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Checks the references that a pod template has itself: in its variables and in our annotations.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 
 use references::Source;
 use references::certificate::Issued;
@@ -19,7 +19,7 @@ use crate::message::{self, Malformed, Message};
 use crate::object::{Object, PREFIX, our_entry};
 use crate::pod::{Pod, PodContainer};
 use crate::search::{Found, Reference, pod_variable, search};
-use crate::yaml::Value;
+use crate::yaml::{Node, Value};
 
 pub(super) struct PodCheck<'a, 'r> {
     pub(super) object: &'a Object<'a>,
@@ -29,8 +29,8 @@ pub(super) struct PodCheck<'a, 'r> {
     pub(super) change: Change<'a>,
     /// Each line of `vault-secret-env` with one whole reference has its `PATH#KEY`.
     pub(super) line_references: HashMap<String, String>,
-    /// The `[CONTAINER/]NAME` of each variable that has a value from Vault without an encoding for a URL.
-    raw_variables: HashSet<String>,
+    /// By `[CONTAINER/]NAME`, what [`places::raw_secret`] says of each variable.
+    raw_variables: HashMap<String, bool>,
     /// Those that the policy counts.
     references: usize,
     issued: Issued,
@@ -68,7 +68,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             results,
             change,
             line_references: HashMap::new(),
-            raw_variables: HashSet::new(),
+            raw_variables: HashMap::new(),
             references: 0,
             issued: Issued::default(),
             is_refused: false,
@@ -123,7 +123,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.refuse(location(store.line), message::unparsable(&LineError::TruststoreAsText));
         }
 
-        self.raw_variables.extend(variable.filter(|_| places::is_raw(found)).map(str::to_owned));
+        self.raw_variables.extend(variable.map(str::to_owned).zip(places::raw_secret(found)));
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
         self.list_all(found);
@@ -310,16 +310,13 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
 
         for container in self.pod.containers() {
-            let is_raw = |name: &str| {
-                self.raw_variables.contains(name) || self.raw_variables.contains(&format!("{}/{name}", container.name))
+            let raw_secret_of = |name: &str| {
+                let of_container = self.raw_variables.get(&format!("{}/{name}", container.name));
+                of_container.or(self.raw_variables.get(name)).copied()
             };
-            let values = container.node.items_at(&["env"]).iter().filter_map(|variable| variable.at(&["value"]));
-            let arguments = ["command", "args"].into_iter().flat_map(|field| container.node.items_at(&[field]));
+            let location = |node: &Node| Location::new(self.object, node, &format!("container {}", container.name), 1);
 
-            for node in values.chain(arguments) {
-                let location = || Location::new(self.object, node, &format!("container {}", container.name), 1);
-                places::check_expansions(node.text().unwrap_or_default(), is_raw, location, &mut self.results.findings);
-            }
+            places::check_expansions(container.node, raw_secret_of, location, &mut self.results.findings);
         }
     }
 

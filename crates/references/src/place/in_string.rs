@@ -30,7 +30,11 @@ impl InString {
 
         // Connection strings trim their values, and take these for the start of a quoted one.
         let has_plain_ends = value.trim() == value && !value.starts_with(['"', '\'', '{']);
-        has_plain_ends && !value.contains(|c: char| c.is_control() || self.separators.contains(c))
+        let takes_next_setting = value.is_empty() && self.separators.contains(' ');
+
+        has_plain_ends
+            && !takes_next_setting
+            && !value.contains(|c: char| c.is_control() || self.separators.contains(c))
     }
 }
 
@@ -53,7 +57,7 @@ pub(super) fn find(text: &str, content: Range<usize>) -> BTreeMap<usize, InStrin
             '}' => is_default = false,
             REFERENCE => {
                 let quote = Some(previous).filter(|previous| matches!(previous, '"' | '\'')).or(open);
-                let is_setting = quote.is_none() && previous == '=';
+                let is_setting = quote.is_none() && string[..index].trim_end_matches(' ').ends_with('=');
                 let mut separators = if is_setting { separators.clone() } else { String::new() };
                 if is_default {
                     separators += "{}'";

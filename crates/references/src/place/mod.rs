@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 use self::in_string::InString;
 pub use self::refusal::Refusal;
-use self::syntax::{Syntax, breaks_line};
+use self::syntax::{Syntax, breaks_line, is_shell_word};
 use self::tokens::{Span, span_at};
 use self::url::UrlPart;
 use crate::encoding::{self, Encoding};
@@ -62,6 +62,7 @@ pub struct Place {
     /// The string holds JSON, whose escapes come before those of the file.
     is_in_json: bool,
     is_in_file: bool,
+    is_in_yaml_file: bool,
 }
 
 /// The characters next to a reference in its string. There is none at the start or the end.
@@ -75,6 +76,11 @@ pub struct Written<'a> {
     pub bytes: Cow<'a, [u8]>,
     /// The bytes have quotes of their own, so the quote on each side of the reference must go.
     pub replaces_quotes: bool,
+}
+
+/// Returns the format that the name or the first line of a text states.
+pub fn told_format(holder: Holder<'_>, text: &str) -> Option<Encoding> {
+    formats::told_by(holder, text)
 }
 
 impl Edges {
@@ -128,6 +134,7 @@ impl Outline {
                 url: urls.get(&offset).copied(),
                 is_in_json: false,
                 is_in_file: matches!(holder, Holder::File { .. }),
+                is_in_yaml_file: told == Some(Encoding::Yaml),
             };
             places.push(place.with_its_encoding(holder, span.quotes));
         }
@@ -147,6 +154,7 @@ impl Place {
             url: None,
             is_in_json: false,
             is_in_file: false,
+            is_in_yaml_file: false,
         }
     }
 
@@ -168,6 +176,9 @@ impl Place {
             // `$(NAME)` may put a variable between quotes that its own text lacks.
             Encoding::Shell | Encoding::Mysql(_) if !self.is_in_file && quotes != Quotes::Single => {
                 self.syntax = Syntax::Escaped(encoding);
+            }
+            Encoding::Shell if matches!(self.syntax, Syntax::Unknown(unknown) if unknown.is_in_here_document()) => {
+                self.syntax = Syntax::HereDocument;
             }
             Encoding::Xml if matches!(self.syntax, Syntax::Cdata) => {}
             Encoding::Xml | Encoding::Properties | Encoding::Mysql(_) => self.syntax = Syntax::Escaped(encoding),
@@ -242,7 +253,21 @@ impl Place {
         self.syntax.write(&text, self.edges)
     }
 
-    /// Whether a part of a URL reads this value as it is. The kubelet puts a variable there without any encoding.
+    /// Whether the place reads this value as it is. For `$(NAME)`, the kubelet escapes nothing.
+    pub fn keeps(&self, value: &[u8]) -> bool {
+        // A pattern that matches no file stays, as in `psql $(URL)`.
+        if matches!(self.syntax, Syntax::Shell(Quotes::None)) {
+            return self.keeps_in_url(value) && str::from_utf8(value).is_ok_and(is_shell_word);
+        }
+
+        self.write(value).is_ok_and(|written| *written.bytes == *value)
+    }
+
+    /// Whether the place reads each value as it is.
+    pub fn keeps_all(&self) -> bool {
+        matches!(self.syntax, Syntax::Whole | Syntax::Plain) && !self.is_in_url() && self.in_string.is_empty()
+    }
+
     pub fn keeps_in_url(&self, value: &[u8]) -> bool {
         self.url.is_none_or(|url| url.write(value).is_ok_and(|written| *written == *value))
     }
@@ -258,7 +283,13 @@ impl Place {
         let is_unclear = self.format == Some(Encoding::Json)
             && (matches!(self.syntax, Syntax::JsonValue) || self.in_string.quote.is_some());
 
-        self.format.filter(|_| self.encoding.is_none() && !is_unclear && !matches!(self.syntax, Syntax::Comment))
+        // `encode=shell` and `encode=mysql` add quotes, which would split a longer text.
+        let is_split =
+            matches!(self.syntax, Syntax::Shell(Quotes::None | Quotes::Single) | Syntax::Mysql(Quotes::None))
+                && !self.edges.is_whole();
+
+        self.format
+            .filter(|_| self.encoding.is_none() && !is_unclear && !is_split && !matches!(self.syntax, Syntax::Comment))
     }
 
     /// Why a later value could be refused here, if the author of the text can prevent that.

@@ -4,6 +4,8 @@ use super::Place;
 use super::syntax::Syntax;
 use crate::encoding::{Encoding, EncodingError};
 
+const BEFORE_DOCUMENT: &str = "Assign the reference to a variable before the here-document, and write $NAME here";
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error(transparent)]
@@ -26,17 +28,23 @@ impl Place {
 
         match (refusal, &self.syntax) {
             (Refusal::Encoding(_), _) => format!("Write {}, if the application decodes that", with("base64")),
+            (Refusal::Url, _) if self.url.is_some_and(|url| !url.is_decoded) => {
+                format!("The reader of such a URL may not decode it, so change the value. {as_it_is}")
+            }
             (Refusal::Url, _) => format!("Write {}. {as_it_is}", with("url")),
             (Refusal::InString, _) if self.in_string.quote == Some('"') => {
                 format!("If the text is JSON, write {}. Otherwise change the value. {as_it_is}", with("json"))
             }
             (Refusal::InString, _) => format!("Give the value a setting of its own, or change it. {as_it_is}"),
+            (_, Syntax::HereDocument) => format!("{BEFORE_DOCUMENT}. {as_it_is}"),
+            (_, Syntax::Unknown(unknown)) if unknown.is_in_here_document() => format!("{BEFORE_DOCUMENT}. {as_it_is}"),
             (Refusal::UnknownFormat, Syntax::Unknown(unknown)) if !self.encoding.is_some_and(Encoding::is_format) => {
-                let choices = unknown.choices();
+                let choices = unknown.choices(self.is_in_yaml_file);
+                let first = choices[0];
                 format!(
-                    "Name the format, as in {}. This place could be {}. {as_it_is}",
-                    with(choices[0]),
-                    choices.join(", ")
+                    "For the escapes of {first}, write {}. Other encodings that may fit are {}. {as_it_is}",
+                    with(first),
+                    choices[1..].join(", ")
                 )
             }
             (_, Syntax::Dotenv(_)) => {

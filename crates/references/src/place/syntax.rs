@@ -1,5 +1,7 @@
 //! Writes a value in the syntax of its place. A value that the format reads as it is gets no quotes and no escapes.
 
+use serde::de::IgnoredAny;
+
 use super::formats::yaml;
 use super::unknown::Unknown;
 use super::{Edges, Refusal, Written};
@@ -43,6 +45,8 @@ pub(super) enum Syntax {
     /// After the separator of a properties file.
     PropertyValue,
     Shell(Quotes),
+    /// A shell reads its escapes there, except that of a quote.
+    HereDocument,
     Mysql(Quotes),
     Dotenv(Quotes),
     /// `Unclear` stands for three quotes.
@@ -58,6 +62,7 @@ impl Syntax {
         let text = match *self {
             Self::Whole | Self::Plain => as_it_is(true),
             Self::Comment => as_it_is(stays_in_comment(value)),
+            Self::HereDocument => Some(shell(value)).filter(|_| !value.contains(['"', '\n'])),
             Self::Unknown(unknown) => Some(unknown.write(value, edges).ok_or(Refusal::UnknownFormat)?),
             Self::Escaped(encoding) => {
                 return Ok(Written {
@@ -67,9 +72,10 @@ impl Syntax {
             }
 
             Self::JsonString => Some(json(value)),
-            Self::JsonValue => as_it_is(is_number_or_flag(value)).or_else(|| Some(in_double_quotes())),
+            Self::JsonValue => as_it_is(is_json_value(value)).or_else(|| Some(in_double_quotes())),
             Self::YamlPlain { is_in_brackets } => as_it_is(yaml::holds_plain(value, edges, is_in_brackets))
                 .or_else(|| edges.is_whole().then(in_double_quotes)),
+
             Self::YamlSingle if !value.contains(breaks_line) => Some(value.replace('\'', "''")),
             Self::TomlLiteral if !value.contains(|c| breaks_line(c) || c == '\'') => as_it_is(true),
             Self::YamlSingle | Self::TomlLiteral => return in_other_quotes(Some(in_double_quotes()), edges),
@@ -111,9 +117,17 @@ pub(super) fn is_number_or_flag(value: &str) -> bool {
     let is_short = value.bytes().filter(u8::is_ascii_digit).count() <= DIGITS_MAX;
     // Below this, programs print an exponent.
     let is_plain = |number: f64| number.is_finite() && (number.abs() >= 0.001 || value == "0");
-    let is_number = value.parse::<f64>().is_ok_and(|number| is_plain(number) && number.to_string() == value);
+    let is_printed_so = |number: f64| number.to_string() == value || format!("{number:?}") == value;
+    let is_number = value.parse::<f64>().is_ok_and(|number| is_plain(number) && is_printed_so(number));
 
     matches!(value, "true" | "false") || is_short && is_number
+}
+
+/// A place without quotes is meant for a number, a Boolean, a list or an object.
+fn is_json_value(value: &str) -> bool {
+    let is_other = value == "null" || value.starts_with('"') || value.trim() != value;
+
+    !is_other && serde_json::from_str::<IgnoredAny>(value).is_ok()
 }
 
 /// Only a reference that is the whole string can have other quotes.
@@ -124,7 +138,7 @@ fn in_other_quotes(text: Option<String>, edges: Edges) -> Result<Written<'static
 }
 
 fn stays_in_comment(value: &str) -> bool {
-    let has_end = ["--", "*/", "?>"].iter().any(|end| value.contains(end));
+    let has_end = ["*/", "?>"].iter().any(|end| value.contains(end));
 
     !has_end && !value.contains(|c| breaks_line(c) || matches!(c, '"' | '\'' | '\\'))
 }
@@ -159,7 +173,7 @@ pub(super) fn has_home_or_list(value: &str) -> bool {
     is_list || value.starts_with('~') || value.contains(":~") || value.contains("=~")
 }
 
-fn is_shell_word(value: &str) -> bool {
+pub(super) fn is_shell_word(value: &str) -> bool {
     !has_home_or_list(value)
         && !value.contains(|c: char| c.is_whitespace() || c.is_control() || "\"'\\#$;&|<>()`".contains(c))
 }

@@ -117,6 +117,10 @@ fn right_value_stays_byte_for_byte() {
         ("a.json", r#"{"a": "R"}"#, "it's"),
         ("a.toml", "a = '''R'''", "a\\\nb"),
         ("a.json", r#"{"port": R}"#, "5432"),
+        ("", r#"{"hosts": R}"#, r#"["a", {"b": 0.50}]"#),
+        ("a.yaml", "a: R", "1.0"),
+        ("a.yaml", "a: b # R", "a--b"),
+        (".npmrc", "//registry.example/:_authToken=R", "a--b"),
         ("", "Bearer R", PASSWORD),
         ("", "app:R@tcp(db)/shop", PASSWORD),
         ("", "User ID=a;Password=R;", "a b\\\"$"),
@@ -165,6 +169,8 @@ fn doubt_in_a_url_or_a_string_is_refused() {
         ("", "jdbc:mariadb://a/b?password=R", "a&b", Refusal::Url),
         ("", "Server=a;Password=R", "a;b", Refusal::InString),
         ("", "host=a password=R", "a b", Refusal::InString),
+        ("", "password=R host=a", "", Refusal::InString),
+        ("", "Server=a;Password = R", "a;b", Refusal::InString),
         ("", "-Dpassword=R", "a b", Refusal::InString),
         ("a.json", r#"{"a": "Server=b;Password=R"}"#, "a;b", Refusal::InString),
         ("a.yaml", "a: \"password 'R'\"", "it's", Refusal::InString),
@@ -222,9 +228,47 @@ fn remedy_has_the_line_to_write() {
 
     assert_eq!(
         place.remedy(&place.risk().unwrap(), "kv/a#k"),
-        "Name the format, as in ${vault:kv/a#k encode=shell}. This place could be shell, dotenv, properties, toml. If \
-         the application reads the bytes as they are, write ${vault:kv/a#k encode=none}"
+        "For the escapes of shell, write ${vault:kv/a#k encode=shell}. Other encodings that may fit are dotenv, \
+         properties, toml. If the application reads the bytes as they are, write ${vault:kv/a#k encode=none}"
     );
+}
+
+#[test]
+fn remedy_fits_its_place() {
+    for (name, text, value, expected) in [
+        ("a.sh", "cat <<EOF\na='R'\nEOF\n", "$b", "Assign the reference to a variable before"),
+        ("a.yaml", "a: |\n  b: R\n  c: d", "#b", "For the escapes of json"),
+        ("", "jdbc:mariadb://a/b?password=R", "a^b", "The reader of such a URL may not decode it"),
+    ] {
+        let refusal = written(name, text, "", value).unwrap_err();
+        assert!(places(name, text, "")[0].remedy(&refusal, "kv/a#k").starts_with(expected), "{text}");
+    }
+
+    assert_eq!(written("a.sh", "cat <<EOF\na=\"R\"\nEOF\n", "shell", "$b").unwrap(), "\\$b");
+}
+
+#[test]
+fn text_that_another_program_reads_is_refused() {
+    for (text, value) in [
+        ("cat <<EOF\nby 'R';\nEOF\n", "a$b"),
+        ("cat <<EOF\n# R\nEOF\n", "a$b"),
+        ("run \"a\nby 'R'\nb\"\n", "a`b`"),
+        ("sh -c 'echo R'", "a$b"),
+        ("sh -c \"echo R\"", "a;b"),
+        ("sed \"s/a/R/\" b", "a&b"),
+        ("sed s/a/R/ b", "a/b"),
+        ("printf \"R\"", "a%b"),
+    ] {
+        assert_eq!(written("a.sh", text, "", value), Err(Refusal::UnknownFormat), "{text}");
+    }
+}
+
+#[test]
+fn no_encoding_is_told_that_would_split_a_text() {
+    let told = |text| places("a.sh", text, "")[0].told_encoding();
+
+    assert_eq!(["A=R", "A='R'", "A=\"b=R\""].map(told), [Some(Encoding::Shell); 3]);
+    assert_eq!(["A='b=c;d=R'", "echo $(( R + 1 ))"].map(told), [None; 2]);
 }
 
 mod fuzz {

@@ -9,7 +9,7 @@ use super::{Edges, REFERENCE};
 use crate::encoding::{json, shell};
 use crate::text::Quotes;
 
-const GRAMMAR: Grammar = Grammar { comments: &[("#", "\n"), ("//", "\n")], has_escapes_in_single_quotes: false };
+const GRAMMAR: Grammar = Grammar { comments: &[("#", "\n"), ("// ", "\n")], has_escapes_in_single_quotes: false };
 
 /// Outside of quotes, each of these starts a comment, an expansion, a command or a tag.
 const SPECIAL: &str = "#$;&|<>()`";
@@ -31,6 +31,12 @@ pub(super) struct Unknown {
     is_variable: bool,
     /// A shell expands the text of this here-document.
     is_in_here_document: bool,
+    /// An earlier line has opened double quotes.
+    is_in_open_quotes: bool,
+    /// The line runs `printf`, which reads `%`.
+    has_printf: bool,
+    /// The line runs `sed`, which reads `&` and its delimiter.
+    has_sed: bool,
     /// The reference names the escapes of JSON, and a shell reads only some of them.
     has_json_escapes: bool,
     /// The line has a key or an item, or is the value of the key above it.
@@ -46,6 +52,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
     let mut is_in_section = false;
     let mut open_document = None;
     let mut previous = "";
+    let mut has_open_quotes = false;
 
     let mut spans = Vec::new();
     for (start, line) in lines(text) {
@@ -57,6 +64,11 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
             Some((word, _)) => open_document.filter(|_| line.trim().trim_end_matches(';') != word),
             None => here_document(line),
         };
+
+        let is_in_open_quotes = has_open_quotes;
+        if !line.trim_start().starts_with('#') || is_in_open_quotes {
+            has_open_quotes ^= (line.matches('"').count() - line.matches("\\\"").count()) % 2 == 1;
+        }
         if !line.contains(REFERENCE) {
             continue;
         }
@@ -68,6 +80,9 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
             is_assigned: is_assignment(line),
             is_variable: is_variable(line),
             is_in_here_document,
+            is_in_open_quotes,
+            has_printf: runs(line, "printf"),
+            has_sed: runs(line, "sed"),
             is_in_yaml: follows_key
                 || line.contains(": ")
                 || line.ends_with(':')
@@ -76,8 +91,8 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
         };
         for (kind, content) in tokens(text, start..start + line.len(), GRAMMAR) {
             spans.push(match kind {
-                Kind::Comment => Span::of_words(content, Syntax::Comment),
-                Kind::Bare => Span::of_words(content, Syntax::Unknown(of_line)),
+                Kind::Comment if !of_line.is_expanded() => Span::of_words(content, Syntax::Comment),
+                Kind::Comment | Kind::Bare => Span::of_words(content, Syntax::Unknown(of_line)),
                 Kind::Quoted(Quotes::Double) if is_in_command(&text[content.clone()]) => {
                     Span::of_words(content, Syntax::Unknown(Unknown { is_assigned: false, ..of_line }))
                 }
@@ -91,6 +106,10 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
     spans
 }
 
+pub(super) fn runs(line: &str, program: &str) -> bool {
+    line.split(|c: char| c.is_whitespace() || "|;&(".contains(c)).any(|word| word == program)
+}
+
 /// Whether the line is `NAME=VALUE`, with one word as its value.
 fn is_assignment(line: &str) -> bool {
     let Some((name, value)) = line.trim().trim_start_matches("export ").split_once('=') else { return false };
@@ -102,7 +121,8 @@ fn is_assignment(line: &str) -> bool {
 fn is_variable(line: &str) -> bool {
     let Some((name, _)) = line.trim().trim_start_matches("export ").split_once("=\"") else { return false };
 
-    name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
+    line.trim_start().starts_with("export ")
+        || name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
 }
 
 /// Whether a reference of the string is in `$(...)`, where the quotes around the string do not count.
@@ -111,6 +131,15 @@ fn is_in_command(string: &str) -> bool {
 }
 
 impl Unknown {
+    /// Whether a shell expands `$` here, whatever quotes the line itself has.
+    fn is_expanded(self) -> bool {
+        self.is_in_here_document || self.is_in_open_quotes
+    }
+
+    pub(super) fn is_in_here_document(self) -> bool {
+        self.is_in_here_document
+    }
+
     /// Returns the syntax for `encode=json` in quotes.
     pub(super) fn with_json_escapes(self) -> Syntax {
         if self.is_variable || self.is_in_here_document {
@@ -156,8 +185,16 @@ impl Unknown {
             return false;
         }
 
+        let is_read_by_program = self.has_printf && value.contains('%')
+            || self.has_sed && value.contains(|c: char| c == '&' || !c.is_alphanumeric() && edges.after == Some(c));
+        if is_read_by_program {
+            return false;
+        }
+
         match self.quotes {
-            Quotes::Single => true,
+            // A longer string may be a command.
+            Quotes::Single | Quotes::Double if !edges.is_whole() && value.contains(|c| SPECIAL.contains(c)) => false,
+            Quotes::Single => !self.is_expanded() || !value.contains(['$', '`']),
             Quotes::Double => !value.contains(['$', '`', '\t']),
             Quotes::None | Quotes::Unclear => self.holds_without_quotes(value, edges),
         }
@@ -193,8 +230,12 @@ impl Unknown {
     }
 
     /// The encodings that may fit, with the most likely one first.
-    pub(super) fn choices(self) -> &'static [&'static str] {
+    ///
+    /// `is_in_block`: `encode=yaml` would name the file around the block.
+    pub(super) fn choices(self, is_in_block: bool) -> &'static [&'static str] {
         match self.quotes {
+            Quotes::None if self.is_in_yaml && is_in_block => &["json", "properties"],
+            Quotes::Double if is_in_block => &["json", "shell", "xml"],
             _ if self.is_in_markup => &["xml", "php", "shell"],
             Quotes::Double if self.is_assigned => &["shell", "toml", "dotenv", "mysql", "ini", "php", "json"],
             Quotes::Double => &["json", "yaml", "shell", "toml", "php"],

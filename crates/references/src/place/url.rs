@@ -23,7 +23,7 @@ const IN_SHELL_QUOTES: [&str; 3] = ["\"\0\"", "'\"\0\"'", "'\0'"];
 #[derive(Clone, Copy)]
 pub(super) struct UrlPart {
     part: Part,
-    is_decoded: bool,
+    pub(super) is_decoded: bool,
     /// Nothing follows the reference, so its value may be the rest of the URL.
     is_last: bool,
 }

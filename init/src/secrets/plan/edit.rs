@@ -5,9 +5,10 @@
 
 use std::path::PathBuf;
 
+use references::encoding::Encoding;
 use references::line::Line;
-use references::text;
 use references::uses::Place;
+use references::{place, text};
 
 use super::objects::{self, PodObjects};
 use super::snapshot::{Destination, Snapshot, variable_key};
@@ -53,7 +54,8 @@ impl Plan {
         for text in snapshot.texts {
             let known = resolved.templates_of(volume).filter(|template| template.object() == text.object());
             let known: Vec<usize> = known.flat_map(Template::parts).collect();
-            let find = |line: Line| self.find_part(&known, line).ok_or_else(|| NEW_REFERENCE.to_owned());
+            let told = place::told_format(text.destination.holder(&text.origin), &text.content.0);
+            let find = |line: Line| self.find_part(&known, line, told).ok_or_else(|| NEW_REFERENCE.to_owned());
             templates.push(Template::parse(text, get, find)?);
         }
 
@@ -103,9 +105,15 @@ impl Plan {
         Ok(())
     }
 
-    fn find_part(&self, known: &[usize], line: Line) -> Option<usize> {
+    /// `told`: the format of the file. `lint --fix` names it, and a reference without an encoding means the same.
+    fn find_part(&self, known: &[usize], line: Line, told: Option<Encoding>) -> Option<usize> {
         let source = self.sources.iter().position(|source| *source == line.source)?;
-        let entry = Entry { target: line.target, source, key: line.key, options: line.options };
-        known.iter().copied().find(|number| self.entries[*number].is_same_part(&entry))
+        let mut entry = Entry { target: line.target, source, key: line.key, options: line.options };
+        let find = |entry: &Entry| known.iter().copied().find(|number| self.entries[*number].is_same_part(entry));
+
+        find(&entry).or_else(|| {
+            entry.options.encoding.take_if(|named| Some(named.name()) == told.map(Encoding::name))?;
+            find(&entry)
+        })
     }
 }

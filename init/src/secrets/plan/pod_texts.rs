@@ -1,7 +1,7 @@
 //! The variables and arguments that have more than a reference. The policy passes them on as POD_TEXT_0, POD_TEXT_1, ...
 //!
 //! ```text
-//! CONTAINER variable NAME      or: CONTAINER argument
+//! CONTAINER variable NAME      or: CONTAINER argument, or CONTAINER script after `sh -c`
 //! TEXT                         as the kubelet gets it, with `$(NAME)` in place of each reference
 //! ```
 
@@ -11,7 +11,7 @@ use references::description::Description;
 use references::encoding::Encoding;
 use references::expansion;
 use references::line::Target;
-use references::place::Place;
+use references::place::{Holder, Place};
 use references::text::{self, Unresolved};
 use references::variable::is_plain_sentence;
 
@@ -25,6 +25,7 @@ pub(super) struct PodText {
     container: String,
     /// `None` for an argument.
     variable: Option<String>,
+    is_script: bool,
     content: String,
 }
 
@@ -35,8 +36,23 @@ type ByVariable<T> = BTreeMap<(String, String), T>;
 pub(crate) struct VariablePlaces {
     /// The policy has made a variable for each reference inside a text.
     of_parts: ByVariable<Place>,
-    /// The user's own `$(NAME)` puts the variable into a URL. Each place has the description of its text.
-    in_urls: ByVariable<Vec<(Place, String)>>,
+    /// The user's own `$(NAME)` puts the variable into these texts, without any escape.
+    uses: ByVariable<Vec<Use>>,
+}
+
+struct Use {
+    place: Place,
+    /// Otherwise the value also has the user's own text, which may be meant for this place.
+    is_only_secret: bool,
+    description: String,
+}
+
+/// A variable with a value from Vault.
+struct Secret {
+    /// Its name in the file of variables.
+    key: String,
+    encoding: Option<Encoding>,
+    is_only_secret: bool,
 }
 
 pub(super) fn read(get: Get<'_>) -> Result<Vec<PodText>, ExitError> {
@@ -44,7 +60,12 @@ pub(super) fn read(get: Get<'_>) -> Result<Vec<PodText>, ExitError> {
         let (header, content) = value.split_once('\n').unwrap_or((&value, ""));
         let (container, rest) = header.split_once(' ')?;
         let variable = rest.strip_prefix("variable ").map(str::to_owned);
-        Some(PodText { container: container.to_owned(), variable, content: content.to_owned() })
+        Some(PodText {
+            container: container.to_owned(),
+            variable,
+            is_script: rest == "script",
+            content: content.to_owned(),
+        })
     };
 
     let texts: Option<Vec<PodText>> = (0..).map_while(|index| get(&format!("POD_TEXT_{index}"))).map(parse).collect();
@@ -57,6 +78,9 @@ pub(super) fn check(texts: &[PodText]) -> Result<(), ExitError> {
         let Some((_, form)) = text::first_unresolved(&pod_text.content) else { continue };
 
         let remedy = match form {
+            _ if pod_text.is_script => {
+                "Give a variable of the container the value vault:PATH#KEY, and write \"$NAME\" in the script."
+            }
             _ if pod_text.variable.is_none() => {
                 "Give a variable of the container the value vault:PATH#KEY, and write $(NAME) in the argument."
             }
@@ -94,17 +118,32 @@ impl VariablePlaces {
         }
         let variables = variables(plan, &objects::description(get)?);
 
+        let contents: ByVariable<&str> = texts
+            .iter()
+            .filter_map(|text| Some(((text.container.clone(), text.variable.clone()?), text.content.as_str())))
+            .collect();
+
         for text in texts {
-            let find = |name: &str| variables.get(&(text.container.clone(), name.to_owned()));
+            let named = |name: &str| (text.container.clone(), name.to_owned());
+            let of_container = expansion::Variables {
+                text_of: &|name| contents.get(&named(name)).copied().filter(|_| text.variable.as_deref() != Some(name)),
+                encoding_of: &|name| variables.get(&named(name))?.encoding,
+            };
+            let holder = if text.is_script { expansion::SCRIPT } else { Holder::Variable };
 
-            for (name, place) in expansion::places(&text.content, |name| find(name)?.1) {
-                let Some((key, _)) = find(name) else { continue };
-                let key = (text.container.clone(), key.clone());
+            for expansion::Use { name, place, is_direct } in expansion::uses(&text.content, holder, &of_container) {
+                let Some(Secret { key, is_only_secret, .. }) = variables.get(&named(name)) else { continue };
 
-                if name.starts_with(enclosing_variable::PREFIX) {
-                    places.of_parts.insert(key, place);
-                } else if place.is_in_url() {
-                    places.in_urls.entry(key).or_default().push((place, format!("$({name}) in {}", text.describe())));
+                if is_direct && name.starts_with(enclosing_variable::PREFIX) {
+                    places.of_parts.insert(named(key), place);
+                } else if !place.keeps_all() {
+                    let what = if is_direct { format!("$({name})") } else { "$(...)".to_owned() };
+                    let description = format!("{what} in {}", text.describe());
+                    places.uses.entry(named(key)).or_default().push(Use {
+                        place,
+                        is_only_secret: *is_only_secret,
+                        description,
+                    });
                 }
             }
         }
@@ -118,20 +157,22 @@ impl VariablePlaces {
         self.of_parts.get(&(container.clone(), name.clone()))
     }
 
-    /// Returns the description of a URL that this value would change.
-    pub(crate) fn changed_url(&self, container: &str, key: &str, value: &[u8]) -> Option<&str> {
-        let urls = self.in_urls.get(&(container.to_owned(), key.to_owned()))?;
+    /// Returns the description of a text that this value would change.
+    pub(crate) fn changed_text(&self, container: &str, key: &str, value: &[u8]) -> Option<&str> {
+        let uses = self.uses.get(&(container.to_owned(), key.to_owned()))?;
+        let is_kept =
+            |one: &Use| if one.is_only_secret { one.place.keeps(value) } else { one.place.keeps_in_url(value) };
 
-        urls.iter().find(|(place, _)| !place.keeps_in_url(value)).map(|(_, description)| description.as_str())
+        uses.iter().find(|one| !is_kept(one)).map(|one| one.description.as_str())
     }
 }
 
-/// Returns each variable that has a value from Vault, with its name in the file of variables, and its encoding.
-fn variables(plan: &Plan, description: &Description) -> ByVariable<(String, Option<Encoding>)> {
+fn variables(plan: &Plan, description: &Description) -> ByVariable<Secret> {
     let mut found = BTreeMap::new();
     for entry in &plan.entries {
         if let Target::Variable { container, name } = &entry.target {
-            found.insert((container.clone(), name.clone()), (name.clone(), entry.options.encoding));
+            let secret = Secret { key: name.clone(), encoding: entry.options.encoding, is_only_secret: true };
+            found.insert((container.clone(), name.clone()), secret);
         }
     }
 
@@ -148,7 +189,9 @@ fn variables(plan: &Plan, description: &Description) -> ByVariable<(String, Opti
             continue;
         };
 
-        found.insert((container.clone(), (*name).clone()), (key.clone(), plan.entries[part].options.encoding));
+        let encoding = plan.entries[part].options.encoding;
+        let secret = Secret { key: key.clone(), encoding, is_only_secret: template.is_one_reference() };
+        found.insert((container.clone(), (*name).clone()), secret);
     }
 
     found

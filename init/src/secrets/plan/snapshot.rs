@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use references::place::Holder;
 use references::text::{self, Piece};
 use references::uses::{Place, Use};
 use serde::{Deserialize, Serialize};
@@ -70,8 +71,14 @@ pub(super) fn object_of(origin: &str) -> &str {
     origin.split(',').next().unwrap_or_default()
 }
 
-pub(super) fn key_of(origin: &str) -> &str {
-    origin.rsplit(' ').next().unwrap_or_default()
+impl Destination {
+    /// `origin` ends with the key.
+    pub(super) fn holder<'a>(&'a self, origin: &'a str) -> Holder<'a> {
+        match self {
+            Self::File { path, .. } => Holder::File { path, key: origin.rsplit(' ').next().unwrap_or_default() },
+            Self::Variable { .. } => Holder::Variable,
+        }
+    }
 }
 
 impl Snapshot {

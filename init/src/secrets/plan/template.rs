@@ -7,13 +7,13 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use references::line::{Line, Target};
-use references::place::{Holder, Outline, Place, Refusal};
+use references::place::{Outline, Place, Refusal};
 use references::text::{self, Piece, Position};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::Plan;
-use super::snapshot::{Destination, StartFiles, Text, key_of, object_of};
+use super::snapshot::{Destination, StartFiles, Text, object_of};
 use crate::exit::{Cause, ExitError};
 use crate::variables::Get;
 use crate::vault::Secret;
@@ -129,6 +129,12 @@ impl Template {
         })
     }
 
+    pub(super) fn is_one_reference(&self) -> bool {
+        let has_text = |segment: &Segment| matches!(segment, Segment::Text(text) if !text.0.is_empty());
+
+        self.parts().count() == 1 && !self.segments.iter().any(has_text)
+    }
+
     /// Whether both write the same text to the same place. `is_same_part` compares an entry of each plan.
     pub(super) fn is_same(&self, other: &Self, is_same_part: impl Fn(usize, usize) -> bool) -> bool {
         let is_same_segment = |pair: (&Segment, &Segment)| match pair {
@@ -202,9 +208,6 @@ impl Template {
             }
         }
 
-        outline.places(match &self.destination {
-            Destination::File { path, .. } => Holder::File { path, key: key_of(&self.origin) },
-            Destination::Variable { .. } => Holder::Variable,
-        })
+        outline.places(self.destination.holder(&self.origin))
     }
 }

@@ -305,10 +305,10 @@ impl<'a> Output<'a> {
     }
 
     fn define(&mut self, container: &str, name: &str, value: &[u8]) -> Result<(), String> {
-        if let Some(url) = self.plan.variable_places.changed_url(container, name, value) {
+        if let Some(text) = self.plan.variable_places.changed_text(container, name, value) {
             return Err(format!(
-                "the kubelet puts the value into a URL, which it would change. {}",
-                expansion::remedy(url)
+                "the kubelet puts the value into a text, which it would change. {}",
+                expansion::remedy(text)
             ));
         }
 

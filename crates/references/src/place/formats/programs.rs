@@ -88,13 +88,18 @@ pub(super) fn shell(text: &str, is_named: bool) -> Vec<Span> {
             continue;
         }
 
+        // These programs read escapes of their own.
+        let has_format = is_named || !unknown::runs(line, "sed") && !unknown::runs(line, "printf");
+
         let mut read = 0;
         for (index, _) in line.match_indices(REFERENCE) {
             reader.read(&line[read..index]);
             read = index;
 
             let offset = start + index;
-            let Some(token) = span_at(&of_lines, offset).filter(|_| string_end <= offset) else { continue };
+            let Some(token) = span_at(&of_lines, offset).filter(|_| has_format && string_end <= offset) else {
+                continue;
+            };
 
             spans.extend(shell_span(text, offset, reader.quotes(), token, is_named));
             if token.quotes != Quotes::None && token.quotes == reader.quotes() {

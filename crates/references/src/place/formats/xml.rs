@@ -31,7 +31,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
                 is_in_tag = c != '>';
                 offset + c.len_utf8()
             }
-            '<' if rest.starts_with("<!--") => add(offset, until(text, offset, "-->"), Syntax::Comment),
+            '<' if rest.starts_with("<!--") => until(text, offset, "-->"),
             '<' if rest.starts_with(CDATA) => add(offset + CDATA.len(), until(text, offset, "]]>"), Syntax::Cdata),
             '<' => {
                 is_in_tag = true;

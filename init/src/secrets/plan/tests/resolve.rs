@@ -142,7 +142,7 @@ fn variable_survives_a_webhook_that_merges_by_name() {
 #[test]
 fn special_character_in_a_file_needs_an_encoding() {
     let expected = "Cannot write the value in secret/a, key f, line 2 from kv/a#k: the format of this place is unknown, \
-                    and a common one would change the value. Name the format, as in ${vault:kv/a#k encode=shell}.";
+                    and a common one would change the value. For the escapes of shell, write ${vault:kv/a#k encode=shell}.";
 
     for value in ["CANARY\n", "CANARY\"", "CANARY'", "CANARY\\", "CANARY$Xy9z", "#CANARY"] {
         let error = file("a\nb=${vault:kv/a#k}", value).unwrap_err();
@@ -178,6 +178,39 @@ fn part_of_a_variable_gets_the_form_of_its_place() {
 
     let error = with_text("Server=a;Password=$(VAULT_REFERENCE_0_1)", "", "CANARY;").unwrap_err();
     assert!(error.contains("${vault:kv/a#k encode=none}") && !error.contains("CANARY"), "{error}");
+}
+
+#[test]
+fn variable_must_not_change_a_script_or_a_chain() {
+    let with = |texts: [&str; 2], value: &str| {
+        let variables = [("SECRET_ENV", "app/P=kv/a#k"), ("POD_TEXT_0", texts[0]), ("POD_TEXT_1", texts[1])];
+        let plan = read(&Mounted::new(&[]).get(&variables), Command::Init).ok().flatten().unwrap();
+        let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
+        render(&plan, &[(0, &values)], &Trees::default()).is_ok()
+    };
+    let flag = "app argument\n--password=$(P)";
+
+    for (texts, kept, changed) in [
+        ([flag, "app script\nrun $(P)"], "a://b/c?d=e", "k3$Xy9z"),
+        ([flag, "app variable A\nServer=db;Password=$(P)"], "k3$X\"y", "a;b"),
+        ([flag, "app variable A\n{\"p\": \"$(P)\"}"], "k3$X", "a\"b"),
+        (["app variable B\napp:$(P)", "app variable A\npostgres://$(B)@db"], "k3$X", "k3/Xy"),
+    ] {
+        assert!(with(texts, kept) && !with(texts, changed), "{}", texts[1]);
+    }
+}
+
+#[test]
+fn edit_may_name_the_format_of_its_file() {
+    let mounted = Mounted::new(&[("secret/a/f.sh", b"A=${vault:kv/a#k}")]);
+    let get = mounted.get(&[("POD_OBJECTS", MOUNTED), ("SECRET_RESOLVE", "secret/a")]);
+    let plan = read(&get, Command::Init).ok().flatten().unwrap();
+
+    for (encoding, is_followed) in [("shell", true), ("base64", false)] {
+        let text = format!("A=${{vault:kv/a#k encode={encoding}}}");
+        std::fs::write(mounted.0.path().join("secret/a/f.sh"), text).unwrap();
+        assert_eq!(plan.read_edit(plan.resolved.as_ref().unwrap(), 0, &get).is_ok(), is_followed);
+    }
 }
 
 #[test]

@@ -10,6 +10,7 @@ spec:
   containers:
     - name: app
       image: app
+      command: [/bin/sh, -ec, "run $(PASSWORD)"]
       args: ["--url=redis://:$(PASSWORD)@cache", "--key=vault:secret/shop/db#key", "--address=https://vault:8200/v1"]
       env:
         - {name: PASSWORD, value: "vault:secret/shop/db#password"}

@@ -16,6 +16,10 @@ spec:
     - --url=redis://:$(PASSWORD)@cache
     - --key=vault:secret/shop/db#key
     - --address=https://vault:8200/v1
+    command:
+    - /bin/sh
+    - -ec
+    - run $(PASSWORD)
     env:
     - name: VAULT_REFERENCE_1_1
       valueFrom:
@@ -84,9 +88,13 @@ spec:
         app:vault:secret/shop/db#password@db
     - name: POD_TEXT_4
       value: |-
+        app script
+        run $$(PASSWORD)
+    - name: POD_TEXT_5
+      value: |-
         app argument
         --url=redis://:$$(PASSWORD)@cache
-    - name: POD_TEXT_5
+    - name: POD_TEXT_6
       value: |-
         app argument
         --key=vault:secret/shop/db#key

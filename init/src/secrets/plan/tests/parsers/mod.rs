@@ -212,7 +212,8 @@ fn compare(format: &Format, parser: Parser, cases: &[Case<'_>], faults: &mut Fau
 
         let found = read(&case.text).map(sorted);
         let is_read = |value: &String| found == Some(sorted(expected.iter().map(|one| one.replace(MARKER, value))));
-        if !meanings(format, case).iter().any(is_read) && !is_kept_url_part(format, case) {
+        let is_kept = is_kept_url_part(format, case) || is_kept_json(format, case);
+        if !meanings(format, case).iter().any(is_read) && !is_kept {
             let key = format!("{} {:?}, {:?}: {parser:?} reads another value", format.name, case.place, case.way);
             faults.entry(key).or_default().push(format!("{:?}", case.value));
         }
@@ -274,4 +275,13 @@ fn is_kept_url_part(format: &Format, case: &Case<'_>) -> bool {
     };
 
     has_more_parts && !value.contains('#') && case.text == format.text(place, value)
+}
+
+/// Whether a number, a list or an object stands unchanged in a place that takes one. A parser prints it in its own way.
+fn is_kept_json(format: &Format, case: &Case<'_>) -> bool {
+    let has_no_quotes = [": R", ", R]", "= R"].iter().any(|end| case.place.ends_with(end));
+    let is_bare = matches!(format.encoding, "json" | "toml") && has_no_quotes;
+    let is_json = serde_json::from_str::<serde_json::Value>(case.value).is_ok_and(|value| !value.is_string());
+
+    is_bare && is_json && case.text == format.text(case.place, case.value)
 }
