@@ -25,7 +25,7 @@ pub(super) async fn stops_the_restart(bed: &Testbed) -> Result<()> {
 
         write(shell, "it's").await?;
         for [name, _, state] in WORKLOADS {
-            wait_for_event(bed, name, "SecretRefreshFailed", "the key password").await?;
+            wait_for_event(bed, name, "SecretRefreshFailed", "The key password").await?;
             shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} -l app={name} --refresh")).await?;
             wait_for_metric(&address(bed).await?, &["workload_pods{", &format!("\"{name}\""), state], 1.0).await?;
 
