@@ -80,7 +80,7 @@ fn add_text(command: &mut Command, directory: &Path, bytes: usize) -> Result<()>
 pub(super) async fn set_up_vault(rig: &Rig) -> Result<()> {
     let vault = rig.bed.vault()?;
     for n in 0..MOST {
-        vault.write_secret(&format!("{SECTION}/{n}"), &json!({"password": format!("{n:032}")})).await?;
+        vault.write_secret(&format!("{SECTION}/{n}"), &json!({"password": format!("p{n:031}")})).await?;
     }
 
     // Vault's search for an RSA key takes a random time, which would hide that of the clients.
