@@ -15,7 +15,7 @@ use tokio::process::Command;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::missing_label::{NO_EFFECT, install_warnings};
+use crate::others::bind_policies;
 
 const NAMESPACE: &str = "label";
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
@@ -26,10 +26,10 @@ const MANY: usize = 50;
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
-    Box::pin(crate::missing_label::measure(rig, sizes, report)).await?;
+    Box::pin(crate::others::measure(rig, sizes, report)).await?;
     report.say("admission policies for the label");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
-    install_warnings(rig, NAMESPACE, &[NO_EFFECT]).await?;
+    bind_policies(rig, NAMESPACE).await?;
     install_policies(rig).await?;
     let pods: Api<Pod> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let label = json!({"pod.boostport.com/vault-approle": "label.web"});

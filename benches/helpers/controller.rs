@@ -79,6 +79,7 @@ impl Controller {
         let mut config = json!({
             "raftDir": raft_dir, "raft": raft,
             "vault": {"addr": rig.bed.vault()?.address(), "token": rig.token},
+            "acceptRisks": "any-pod-gets-any-approle",
             "kubernetes": {"watchNamespace": namespaces, "serviceNamespace": "default", "service": "kubernetes"},
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},
         });

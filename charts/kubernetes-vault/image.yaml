@@ -1,5 +1,5 @@
-# The images of the controller and the init container, as `make images` has built and pushed them. Pass this file with
-# --values. The images are then among your release's own values, and stay until you pass others.
+# The images of the controller and the init container, as `make images` has built and pushed them. They are the defaults in
+# values.yaml. A template cannot read that file, so it compares the images of your values with these.
 image:
   repository: localhost/kubernetes-vault/controller
   digest: ""

@@ -1,4 +1,14 @@
-# Required: the pods to serve. A namespace, or "~" and a regular expression, such as "~^team-".
+# What the set-up has created in Vault. vault/install.sh --values writes it: docs/install.md.
+installation:
+  # The controller then uses the mounts NAME, NAME-jwt and NAME-pki, logs in with its service account, and gives each
+  # namespace only its own AppRoles. Without a name, it uses a static token, or what `config` says.
+  name: ""
+  # The mount of the KV store, such as `secret`. With either login, it replaces ~ in a reference such as
+  # vault:~/shop/web#password. If empty, a pod with such a reference is refused: docs/several-clusters.md.
+  store: ""
+
+# The pods to serve: a namespace, or "~" and a regular expression, such as "~^team-". If empty, all namespaces. Required
+# for a controller without installation.name.
 watchNamespace: ""
 
 vault:
@@ -15,16 +25,17 @@ vault:
   # `classical` turns off the post-quantum key exchange with Vault, for the controller, the pods and the watcher. Set it
   # only behind a firewall that drops a long TLS hello: docs/vault.md.
   keyExchange: post-quantum
-  # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls.
-  pkiMount: pki
+  # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls. If empty, that
+  # of `installation`.
+  pkiMount: ""
 
 # Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. A map by name, which applies in
 # the order of its names: Helm merges the maps of several values files, and `null` removes an entry. A list also works,
-# but replaces the bindings of all earlier files.
-bindings: {}
-# What happens without any binding. true: all pods are refused. false: each pod that is served may have each AppRole in
-# the controller's Vault policy. Not set: like false, but an upgrade that removes the last binding fails.
-bindingsRequired:
+# but replaces the bindings of all earlier files. A pattern in watchNamespace needs at least one binding.
+bindings:
+  # With installation.name, a pod must prove its identity, and gets only the AppRoles of its own namespace: shop may have
+  # shop.web. Your keys replace those of that binding.
+  namespaces: {}
 
 # The ConfigMap with the controller's CA, which the controller writes into the pods' namespaces.
 caConfigMap:
@@ -32,7 +43,7 @@ caConfigMap:
 
 # Opens port 45680, at which running pods ask for another secret_id: docs/sidecar.md.
 calls:
-  enabled: false
+  enabled: true
 
 # The service mesh of this release's namespace: istio, istio-ambient or linkerd. Leave it empty if only applications are
 # in a mesh, unless that is Istio with REGISTRY_ONLY. Your podAnnotations and podLabels win over those that it sets:
@@ -40,7 +51,7 @@ calls:
 mesh: ""
 
 # Lets the controller restart the workloads that have vault-on-change: restart. An admission policy limits it to one
-# annotation. Needs calls.enabled and Kubernetes 1.30: docs/rotation.md.
+# annotation. Needs Kubernetes 1.30: docs/rotation.md.
 restarts:
   enabled: false
   # The number of rollouts at the same time.
@@ -103,26 +114,20 @@ serviceAccountLogin:
 # Admission policies that add the init container to each pod with the label pod.boostport.com/vault-approle:
 # docs/annotations.md.
 injection:
-  # Installs the MutatingAdmissionPolicy. Needs Kubernetes 1.36, or 1.34 with its feature gate.
-  enabled: false
+  # Installs the MutatingAdmissionPolicy, if there is a controller. Needs Kubernetes 1.36, or 1.34 with its feature gate.
+  enabled: true
   validation:
-    # Installs the ValidatingAdmissionPolicy, which refuses a labelled pod that cannot work. Needs Kubernetes 1.30,
-    # and stays after `helm uninstall`. Not set: like injection.enabled.
-    enabled:
-  # The mount of this installation's KV store, such as `secret`. With either login, it replaces ~ in a reference such as
-  # vault:~/shop/web#password. If empty, a pod with such a reference is refused. docs/several-clusters.md
-  store: ""
+    # Installs the ValidatingAdmissionPolicies, which refuse a pod or workload that cannot work. Turn them off only before
+    # Kubernetes 1.30, or if you may install nothing outside of one namespace. That for pods stays after `helm uninstall`.
+    enabled: true
   # If a labelled pod reads a vault: reference from a Secret or ConfigMap that it has not named in vault-resolve:
   # `refuse` keeps the pod from starting, and `ignore` does not look. docs/references.md
   unresolvedReferences: refuse
-  # If an update removes the label from a workload that may still read references: `warn`, `refuse` or `ignore`.
-  # `refuse` also stops a rollback to plain passwords, which looks the same. docs/helm-charts.md
-  labelRemoval: warn
-  # If a pod has a vault: reference in a variable and lacks the label, or has a label or annotation that has no effect:
-  # `warn`, or `ignore` while bank-vaults resolves such references. docs/annotations.md
-  missingLabel: warn
+  # If a new workload has a vault: reference in a variable and lacks the label, or a Secret from Helm has one and lacks our
+  # mark: `refuse`, or `ignore` while bank-vaults resolves such references without annotations. docs/annotations.md
+  missingLabel: refuse
   # The labels that another installation serves in the same namespaces, such as [vault-role]. A workload with such a
-  # label then gets no warning that its login is off.
+  # label is then not refused because its login is off.
   loginsOfOthers: []
   # The init container's image. The keys are those of `image`.
   image:
@@ -153,7 +158,7 @@ injection:
   apiVersion: ""
 
 # Configuration keys (docs/configuration.md) under `vault`, `bindings`, `raft`, `prometheus.tls`, `log` and `limits`.
-# They override the chart's defaults.
+# They override the chart's defaults. vault.tls.required=false allows a Vault without TLS, also without a controller.
 config: {}
 
 tls:
@@ -161,7 +166,7 @@ tls:
   existingSecret: ""
 
 # 1, 3 or 5; 0 stops the controller. With `persistence`, read "Replicas" in docs/operations.md before you reduce it.
-replicaCount: 1
+replicaCount: 3
 
 image:
   repository: localhost/kubernetes-vault/controller
@@ -192,7 +197,8 @@ serviceAccount:
 rbac:
   create: true
   # A ClusterRole for TokenReviews, for tokens that the cluster's published keys cannot verify: docs/authentication.md.
-  tokenReview: false
+  # Turn it off only if you may create no ClusterRole.
+  tokenReview: true
 
 # Without user and group ids: OpenShift chooses them, and elsewhere the image names them.
 podSecurityContext:
@@ -214,14 +220,19 @@ resources:
 
 nodeSelector: {}
 tolerations: []
-# If empty, replicas prefer different nodes. Here and in topologySpreadConstraints, "{name}" means fullnameOverride.
+# With installation.name, it is added to a rule that needs a node for each replica. Otherwise, if it is empty, replicas prefer
+# different nodes. Here and in topologySpreadConstraints, "{name}" means fullnameOverride.
 affinity: {}
-topologySpreadConstraints: []
+topologySpreadConstraints:
+  - maxSkew: 1
+    topologyKey: topology.kubernetes.io/zone
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector: {matchLabels: {app.kubernetes.io/name: "{name}"}}
 priorityClassName: ""
 priorityClass:
   # Creates `priorityClassName`, or a class with the name of the other objects. It is cluster-scoped.
   # A class named system-* is never created, because Kubernetes provides it.
-  create: false
+  create: true
 
 extraEnv: []
 extraVolumes: []
@@ -243,7 +254,7 @@ podDisruptionBudget:
   enabled: true
 # Only replicas may connect to the ports between replicas, and only prometheusNamespace may scrape metrics.
 networkPolicy:
-  enabled: false
+  enabled: true
   prometheusNamespace: monitoring
   # More ingress rules.
   extraIngress: []

@@ -21,11 +21,12 @@ data:
         required: true
         caCert: /tls/vault-ca.crt
     kubernetes:
-      # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched
-      # may have every AppRole that the controller's Vault policy covers.
+      # A namespace, or ~ and a regular expression. A pattern needs bindings: docs/bindings.md.
       watchNamespace: "~^team-"
       serviceNamespace: $POD_NAMESPACE
       service: kubernetes-vault
+    bindings:
+      path: /etc/kubernetes-vault/bindings
     # Running pods call this port for another token: docs/sidecar.md.
     calls:
       address: ":45680"

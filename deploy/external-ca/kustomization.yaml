@@ -4,8 +4,7 @@
 # Like production, with certificates from your own CA: docs/authentication.md creates them. Needs a Secret
 # `kubernetes-vault-tls` with `ca.crt`, `vault-ca.crt`, `metrics.crt`, `metrics.key`, `peer.crt` and `peer.key`.
 # Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
-#
-# It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
+# Needs a ConfigMap `kubernetes-vault-bindings`, which says which pods may have which AppRoles: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -32,3 +32,26 @@ subjects:
   - kind: ServiceAccount
     name: kubernetes-vault
     namespace: kubernetes-vault
+---
+# To verify the tokens of pods that the cluster's published keys cannot verify.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: kubernetes-vault-kubernetes-vault:token-review
+rules:
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: kubernetes-vault-kubernetes-vault:token-review
+roleRef:
+  kind: ClusterRole
+  name: kubernetes-vault-kubernetes-vault:token-review
+  apiGroup: rbac.authorization.k8s.io
+subjects:
+  - kind: ServiceAccount
+    name: kubernetes-vault
+    namespace: kubernetes-vault

@@ -4,8 +4,7 @@
 # Three controllers with TLS everywhere. Vault's PKI issues their certificates; deploy/vault/pki.sh sets it up.
 # Needs a Secret `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
 # Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
-#
-# It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
+# Needs a ConfigMap `kubernetes-vault-bindings`, which says which pods may have which AppRoles: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -137,6 +137,9 @@ spec:
             - name: tls
               mountPath: /tls
               readOnly: true
+            - name: bindings
+              mountPath: /etc/kubernetes-vault/bindings
+              readOnly: true
       volumes:
         - name: config
           configMap:
@@ -150,3 +153,8 @@ spec:
         - name: tls
           secret:
             secretName: kubernetes-vault-tls
+        - name: bindings
+          configMap:
+            name: kubernetes-vault-bindings
+            # Without it, the controller says what is missing, and exits.
+            optional: true

@@ -17,11 +17,12 @@ data:
       # How long an init container may take to unwrap its secret_id.
       wrappingTTL: 60s
     kubernetes:
-      # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched
-      # may have every AppRole that the controller's Vault policy covers.
+      # A namespace, or ~ and a regular expression. A pattern needs bindings: docs/bindings.md.
       watchNamespace: "~^(default|sample-.*)$"
       serviceNamespace: $POD_NAMESPACE
       service: kubernetes-vault
+    bindings:
+      path: /etc/kubernetes-vault/bindings
     prometheus:
       # The default is port 80, which an unprivileged process cannot bind everywhere.
       address: ":9090"

@@ -114,6 +114,9 @@ spec:
               readOnly: true
             - name: raft
               mountPath: /var/lib/kubernetes-vault
+            - name: bindings
+              mountPath: /etc/kubernetes-vault/bindings
+              readOnly: true
       volumes:
         - name: config
           configMap:
@@ -121,3 +124,8 @@ spec:
         # raftDir: the ledger of deliveries survives a restart of the container.
         - name: raft
           emptyDir: {}
+        - name: bindings
+          configMap:
+            name: kubernetes-vault-quick-start-bindings
+            # Without it, the controller says what is missing, and exits.
+            optional: true

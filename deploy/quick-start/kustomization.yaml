@@ -3,6 +3,7 @@
 #
 # One controller, for a trial.
 # Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
+# Needs a ConfigMap `kubernetes-vault-quick-start-bindings`, which says which pods may have which AppRoles: docs/bindings.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -125,6 +125,9 @@ spec:
               readOnly: true
             - name: raft
               mountPath: /var/lib/kubernetes-vault
+            - name: bindings
+              mountPath: /etc/kubernetes-vault/bindings
+              readOnly: true
       volumes:
         - name: config
           configMap:
@@ -134,3 +137,8 @@ spec:
         # fsGroup: 65532.
         - name: raft
           emptyDir: {}
+        - name: bindings
+          configMap:
+            name: kubernetes-vault-bindings
+            # Without it, the controller says what is missing, and exits.
+            optional: true

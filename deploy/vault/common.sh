@@ -210,3 +210,8 @@ variables=
 
 # The address at which pods reach Vault.
 addr=${POD_VAULT_ADDR:-$VAULT_ADDR}
+
+# bindings_command CONFIGMAP: prints the command that gives a profile the bindings of the example, unless it has some.
+bindings_command() {
+  echo "kubectl -n $namespace get configmap $1 || kubectl -n $namespace create configmap $1 --from-file=examples/bindings.yaml"
+}

@@ -140,7 +140,7 @@ installation in $VAULT_ADDR."
 }
 
 #  bound_subject    only its service account
-#  bound_audiences  only the token that values/recommended.yaml mounts for Vault, and no token that it sends elsewhere
+#  bound_audiences  only the token that the chart mounts for Vault, and no token that it sends elsewhere
 #  token_max_ttl    it logs in again by itself, so a stolen token can expire soon
 plan_controller_login() {
   [ -n "$jwt_mount" ] || plan_auth_mount "$jwt" jwt -description="$description"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Sets up Vault once for the chart's values/recommended.yaml. add-application.sh then adds each application.
+# Sets up Vault once for the chart's installation.name. add-application.sh then adds each application.
 # You can run it again: it updates the cluster's keys, and keeps everything else.
 set -eu
 

@@ -11,7 +11,7 @@ BEGIN {
   # The user decides these values, so only a missing key counts.
   USERS_CHOICE = "^(vault[.](addr|caCert)|restarts[.]enabled|serviceAccountLogin[.]rolesHaveAudience|injection[.]env|" \
     "config[.]vault[.]tls|replicaCount|affinity)$"
-  CONTROLLER_ONLY = "^(config[.]vault[.](approleMount|kubernetesAuth|tls)|vault[.]pkiMount|restarts|replicaCount|affinity)"
+  CONTROLLER_ONLY = "^(config[.]vault[.]tls|restarts|replicaCount|affinity)"
 
   while ((getline line < ENVIRON["FILE"]) > 0) {
     sub(/^\357\273\277/, "", line)

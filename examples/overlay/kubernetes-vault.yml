@@ -7,6 +7,8 @@ kubernetes:
   watchNamespace: "~^team-"
   serviceNamespace: $POD_NAMESPACE
   service: kubernetes-vault
+bindings:
+  path: /etc/kubernetes-vault/bindings
 raft:
   secrets: [$RAFT_SECRET]
 prometheus:

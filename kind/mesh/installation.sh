@@ -57,8 +57,8 @@ install_release() {
     sh "$CHART/vault/add-application.sh" --apply --read 'database/creds/*' shop default
     vault kv put secret/shop/default password=first
 
-    helm install kubernetes-vault "$CHART" -n kubernetes-vault --create-namespace --values "$CHART/image.yaml" \
-        --values "$CHART/values/recommended.yaml" --values "$MESH_DIR/values.yaml" "$@"
+    helm install kubernetes-vault "$CHART" -n kubernetes-vault --create-namespace \
+        --set=installation.name=kubernetes-vault --values "$MESH_DIR/values.yaml" "$@"
     wait_for_controller
 }
 

@@ -1,4 +1,4 @@
-# What kind/mesh/run adds to the recommended values.
+# What kind/mesh/run adds to the values of an installation.
 restarts:
   enabled: true
 serviceAccountLogin:

@@ -54,6 +54,7 @@ impl Error {
                 | Self::MetricsTls(_)
                 | Self::Peers(_)
                 | Self::Raft(raft::Error::NeedIdentity)
+                | Self::Vault(vault::FatalError::NoFingerprint { .. })
         )
     }
 }

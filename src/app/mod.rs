@@ -24,6 +24,7 @@ use self::deliveries::{Deliveries, authentication, delivery_failure};
 pub use self::error::Error;
 use self::monitoring::sampling::measure_storage;
 use self::monitoring::state::{ReplicaState, Startup};
+use self::monitoring::token_check;
 use self::peers::gossip;
 use self::peers::missing_identity::MissingIdentity;
 use self::peers::other_clusters::OtherClusters;
@@ -49,7 +50,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let metrics = Arc::new(Metrics::new(clock.clone())?);
     let tasks = Tasks::default();
 
-    let rules = bindings::start(config.bindings.as_ref(), &config.vault.wrapping_ttl, &metrics, &tasks)?;
+    let rules = bindings::start(config.required_bindings()?, &config.vault.wrapping_ttl, &metrics, &tasks)?;
     let kube = client::connect().await?;
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(updates);
@@ -70,6 +71,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
         events: recorder.counters(),
         raft: OnceLock::new(),
         startup: Startup::default(),
+        cannot_verify_tokens: Mutex::new(token_check::at_start(&config)),
         cached_metrics: Mutex::default(),
     });
 
@@ -77,6 +79,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     tasks.spawn_graceful(|stop| event_writer.run(stop));
     let watch_task = tasks.spawn_graceful(|stop| watch.run(stop));
     tasks.spawn(monitoring::count_discovered_nodes(kube.clone(), config.clone(), metrics.clone()));
+    tasks.spawn(token_check::run(kube.clone(), state.clone()));
     let mut vault_task = tasks.spawn_graceful(|stop| vault_service.run(stop));
 
     let raft_stop = CancellationToken::new();

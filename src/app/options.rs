@@ -65,6 +65,7 @@ pub(crate) fn vault(config: &Config) -> Result<vault::Options, InvalidKeyExchang
         login,
         tls: vault::Tls {
             ca: vault.tls.roots.clone(),
+            needs_fingerprint: !config.accepted_risks.unverified_ca,
             server_name: vault.tls.server_name.clone(),
             client: vault.tls.client.clone(),
             public_roots: std::env::var_os(PUBLIC_ROOTS).filter(|path| !path.is_empty()).map(Into::into),

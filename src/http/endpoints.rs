@@ -21,6 +21,8 @@ pub(crate) enum ProbeError {
     Cluster(#[from] NotReady),
     #[error("the watch on pods is not up to date: {0}")]
     StaleWatch(String),
+    #[error("no pod could authenticate: {0}")]
+    NoTokens(String),
     #[error("the watcher cannot see the cluster or Vault. Its log has the cause")]
     Blind,
 }

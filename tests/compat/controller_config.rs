@@ -7,7 +7,7 @@ use support::process::{LIMIT, Process};
 use testbed::poll_until;
 
 use crate::helpers::case::Case;
-use crate::helpers::controller::{Controller, Settings, program, run_with_file};
+use crate::helpers::controller::{Controller, GO_RISKS, Settings, program, run_with_file};
 use crate::helpers::simulated_pod::deliver;
 use crate::helpers::tls::BOTH;
 use crate::helpers::world::{PKI, World};
@@ -18,6 +18,7 @@ pub(crate) fn cases() -> Vec<Case> {
         Case::new("permissions: those of an unchanged installation suffice", Vec::new(), old_permissions),
         Case::new("configuration: all mistakes in one message", Vec::new(), mistakes),
         Case::new("configuration: lenient types, letter case, a regular expression, unknown keys", Vec::new(), lenient),
+        Case::new("configuration: a leak is refused unless its risk is stated", Vec::new(), risks),
     ]
 }
 
@@ -146,6 +147,30 @@ async fn old_account(world: &World, namespace: &str) -> Result<PathBuf> {
 }
 
 /// Starts the controller with only this file: metrics and health have their default addresses.
+/// The Go version's example has a pattern of namespaces without bindings, or a CA without a fingerprint.
+async fn risks(world: &World) -> Result<()> {
+    let namespace = world.namespace().await?;
+    let kubeconfig = world.bed.kubeconfig().display().to_string();
+    let pattern = format!("~^{namespace}");
+
+    for (watched, command, words) in [
+        (&pattern, &[][..], &["ACCEPT_RISKS=any-pod-gets-any-approle"][..]),
+        (&namespace, &[], &["has the SHA-256 ", "ACCEPT_RISKS=any-server-gets-the-token"]),
+        (&pattern, &["check"], &["any-pod-gets-any-approle", "any-server-gets-the-token"]),
+    ] {
+        let directory = tempfile::tempdir()?;
+        let yaml = full_example(world, &namespace).replace("/var/lib/kubernetes-vault/", "raft");
+        std::fs::write(directory.path().join("kubernetes-vault.yml"), yaml)?;
+
+        let environment =
+            [("KUBECONFIG", &*kubeconfig), ("VAULT_TOKEN", &world.token), ("KUBERNETES_NAMESPACE", watched)];
+        let exited = program(command, &environment, directory.path())?.wait().await?;
+        let printed = exited.printed();
+        ensure!(exited.code == Some(2) && words.iter().all(|words| printed.contains(words)), "{watched}: {printed}");
+    }
+    Ok(())
+}
+
 fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Result<Process> {
     // On the tmpfs of the test's namespaces, which is removed with them.
     let directory = tempfile::tempdir()?.keep();
@@ -155,6 +180,6 @@ fn start(world: &World, yaml: &str, namespace: &str, arguments: &[&str]) -> Resu
 
     let kubeconfig = world.bed.kubeconfig().display().to_string();
     let environment =
-        [("KUBECONFIG", &*kubeconfig), ("VAULT_TOKEN", &world.token), ("KUBERNETES_NAMESPACE", namespace)];
+        [("KUBECONFIG", &*kubeconfig), ("VAULT_TOKEN", &world.token), ("KUBERNETES_NAMESPACE", namespace), GO_RISKS];
     program(arguments, &environment, &directory)
 }

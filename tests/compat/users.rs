@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use crate::helpers::case::Case;
-use crate::helpers::controller::{Controller, Settings, program};
+use crate::helpers::controller::{Controller, GO_RISKS, Settings, program};
 use crate::helpers::go_controller::push;
 use crate::helpers::pod::Pod;
 use crate::helpers::simulated_pod::deliver;
@@ -33,6 +33,7 @@ async fn serves(world: &World, namespace: &str, yaml: &str, variables: &[(&str, 
         ("METRICS", format!("127.2.{high}.{low}:9099")),
         ("HEALTH", format!("127.2.{high}.{low}:9098")),
         ("TOKEN", world.token.clone()),
+        (GO_RISKS.0, GO_RISKS.1.to_owned()),
         ("NAMESPACE", namespace.to_owned()),
     ];
 

@@ -71,6 +71,7 @@ fn main() -> ExitCode {
         deploy::network_policy::ALL,
         chart::ALL,
         chart::bindings::ALL,
+        chart::safety::ALL,
         chart::values::ALL,
         chart::objects::ALL,
         chart::mesh::ALL,

@@ -2,7 +2,7 @@
 # The source is in crates/admission-policies/injection/, and the chart has a generated copy.
 #
 # The chart and the command put their settings in front of the variables: audience, caConfigMap, calls, env, image,
-# imagePullPolicy, imagePullSecrets, resources, roleIdConfigMap, securityContext, unresolvedReferences, validation and
+# imagePullPolicy, imagePullSecrets, resources, roleIdConfigMap, securityContext, unresolvedReferences and
 # watched. They append the files in mutating/, which continue the list of variables. For the label vault-role, the chart
 # replaces the selector and 0-login.yaml with the files in policies/.
 #
@@ -36,10 +36,6 @@ mutations:
       expression: |-
         !variables.watched ? [] :
 
-        // A mutation cannot refuse a pod, so it leaves that to the validating policy. Without one, it fails with
-        // "no such key:" and the message.
-        variables.error != '' && !variables.validation ? {'': [JSONPatch{}]}[variables.error] :
-
         // An empty map or list is not in the JSON, so it must be added first.
         (size(object.metadata.?annotations.orValue({})) > 0 ? [] :
           [JSONPatch{op: 'add', path: '/metadata/annotations', value: {}}]) +
@@ -48,7 +44,8 @@ mutations:
         (size(variables.ownVolumes) > 0 ? [] : [JSONPatch{op: 'add', path: '/spec/volumes', value: []}]) +
 
         (variables.error != '' ?
-          // The pod may mount our volumes. Without them, Kubernetes would refuse it first, and hide the cause.
+          // A mutation cannot refuse a pod, so it leaves that to the validating policy. The pod may mount our volumes.
+          // Without them, Kubernetes would refuse it first, and hide the cause.
           variables.volumeNames.map(name, !variables.ownVolumes.exists(v, v.name == name),
             JSONPatch{op: 'add', path: '/spec/volumes/-', value: {'name': name}}) :
 

@@ -1,14 +1,13 @@
-{{/* The bindings file, or nothing if there are no bindings and none are required. */}}
+{{/* The bindings file, or nothing if there are no bindings. */}}
 {{- define "kubernetes-vault.bindings" -}}
 {{- $list := list -}}
 {{- range $key, $binding := .Values.bindings -}}
+{{- if and (eq (toString $key) "namespaces") (kindIs "map" $binding) -}}
+{{- $binding = include "kubernetes-vault.installationBinding" (list $ $binding) | fromJson -}}
+{{- end -}}
 {{- if $binding -}}
 {{- $list = append $list (merge (deepCopy $binding) (dict "name" $key)) -}}
 {{- end -}}
-{{- end -}}
-{{- if and .Values.bindingsRequired (not $list) -}}
-{{- /* The controller rejects an empty list. No namespace is named "-", so this refuses all pods. */ -}}
-{{- $list = list (dict "name" "no-bindings" "approles" (list "-") "namespaces" (list "-")) -}}
 {{- end -}}
 {{- with $list -}}
 {{- dict "bindings" . | toYaml -}}
@@ -25,20 +24,24 @@
 {{- fail (printf "bindings: two bindings have the name %v; rename one" .name) -}}
 {{- end -}}
 {{- $_ := set $names (toString .name) true -}}
+{{- if not (and .approles .namespaces) -}}
+{{- fail (printf "bindings: %v needs approles and namespaces, or installation.name" .name) -}}
+{{- end -}}
 {{- if and (eq (lower (toString .authenticated)) "true") (not $hasIdentity) -}}
 {{- fail (printf "bindings: %v is authenticated, but without vault.token the controller has no certificate for pods; set config.raft.secrets or config.raft.tls" .name) -}}
 {{- end -}}
 {{- end -}}
+
 {{- if not $section.path -}}
-{{- if .Values.bindingsRequired -}}
-{{- fail "bindingsRequired: config.bindings.path is empty, which turns the bindings off; remove it" -}}
-{{- end -}}
-{{- if hasKey $section "enforce" -}}
-{{- fail "config.bindings.enforce needs bindings: add one, or remove this value" -}}
-{{- end -}}
-{{- $isUndecided := and .Release.IsUpgrade (kindIs "invalid" .Values.bindingsRequired) -}}
-{{- if and $isUndecided (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bindings" .Values.fullnameOverride)) -}}
-{{- fail "bindings: this upgrade removes the last binding. Set bindingsRequired=true to refuse all pods, or bindingsRequired=false to let every pod have every AppRole" -}}
+{{- $lines := "Add these lines, with which the namespace shop may have the AppRoles shop.*, or your own (docs/bindings.md):\n\nbindings:\n  teams: {approles: [\"{namespace}.*\"], namespaces: [\"*\"], authenticated: true}\n" -}}
+{{- if hasKey $section "path" -}}
+{{- fail "config.bindings.path is empty, which turns the bindings off; remove it" -}}
+{{- else if $section -}}
+{{- fail "config.bindings needs bindings: add one, or remove this value" -}}
+{{- else if or (include "kubernetes-vault.installation" .) (hasPrefix "~" (include "kubernetes-vault.watchNamespace" .)) -}}
+{{- fail (print "bindings: there is none, so each team could have the AppRoles of all others. " $lines) -}}
+{{- else if and .Release.IsUpgrade (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bindings" .Values.fullnameOverride)) -}}
+{{- fail (print "bindings: this upgrade removes the last binding, so each pod could have each AppRole. " $lines) -}}
 {{- end -}}
 {{- end -}}
 {{- end }}

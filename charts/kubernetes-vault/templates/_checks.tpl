@@ -3,10 +3,10 @@
 {{- $secret := .Values.vault.existingSecret -}}
 {{- $tokenKey := include "kubernetes-vault.secretKey" (list . "token") -}}
 {{- $variable := "^\\$([A-Za-z_][A-Za-z0-9_]*|\\{[A-Za-z_][A-Za-z0-9_]*\\})$" -}}
-{{- if not .Values.watchNamespace -}}
-{{- fail "watchNamespace is missing: name the namespace whose pods are served, such as --set watchNamespace=default" -}}
-{{- end -}}
-{{- if regexMatch "\\$[A-Za-z0-9_{*#$@!?-]" .Values.watchNamespace -}}
+{{- include "kubernetes-vault.checkRemovedValues" . -}}
+{{- include "kubernetes-vault.checkEmptyKeys" (list "config" .Values.config) -}}
+{{- if include "kubernetes-vault.hasController" . }}{{ include "kubernetes-vault.checkLogin" . }}{{ end -}}
+{{- if regexMatch "\\$[A-Za-z0-9_{*#$@!?-]" (include "kubernetes-vault.watchNamespace" .) -}}
 {{- fail "watchNamespace: \"$\" with the next character names a variable of the controller's environment; use \"$\" at the end only" -}}
 {{- end -}}
 {{- if hasKey .Values.vault "token" -}}
@@ -41,14 +41,15 @@
 {{- fail (printf "extraEnv: Helm would store the value of %s in the cluster; use valueFrom.secretKeyRef" .name) -}}
 {{- end -}}
 {{- end -}}
-{{- if and (gt (int .Values.replicaCount) 1) (not (include "kubernetes-vault.hasIdentity" .)) -}}
-{{- fail "replicaCount: without vault.token, replicas need config.raft.secrets or config.raft.tls to authenticate each other" -}}
+{{- if and .Values.controller.enabled (gt (int .Values.replicaCount) 1) (not (include "kubernetes-vault.hasIdentity" .)) -}}
+{{- fail "replicaCount: without vault.token, replicas need config.raft.secrets or config.raft.tls to authenticate each other; set one, or replicaCount=1" -}}
 {{- end -}}
-{{- include "kubernetes-vault.checkBindings" . -}}
+{{- include "kubernetes-vault.checkTls" . -}}
+{{- include "kubernetes-vault.checkImages" . -}}
 {{- $config := include "kubernetes-vault.lowerConfig" . | fromJson -}}
 {{- $metrics := $config.prometheus.tls | default dict -}}
 {{- $mount := .Values.vault.pkiMount | lower -}}
-{{- if not (has $mount (list "pki" $metrics.vaultcertbackend (($config.raft).tls).vaultcertbackend)) -}}
+{{- if and .Values.controller.enabled (not (has $mount (list "" "pki" $metrics.vaultcertbackend (($config.raft).tls).vaultcertbackend))) -}}
 {{- fail "vault.pkiMount has no effect, because no certificate comes from that mount: add values/static-token.yaml, or remove this value" -}}
 {{- end -}}
 {{- include "kubernetes-vault.checkServiceMonitor" . -}}
@@ -61,15 +62,21 @@
 {{- end -}}
 {{- end -}}
 {{- if include "kubernetes-vault.hasController" . -}}
+{{- include "kubernetes-vault.checkBindings" . -}}
 {{- include "kubernetes-vault.checkOwners" . -}}
+{{- if and .Values.restarts.enabled (not (and .Values.calls.enabled (include "kubernetes-vault.hasIdentity" .))) -}}
+{{- fail "restarts.enabled: pods report their outdated secrets at the port for calls; set calls.enabled=true, and without vault.token also config.raft.secrets or config.raft.tls" -}}
+{{- end -}}
+{{- if and .Values.injection.enabled (not .Values.injection.validation.enabled) -}}
+{{- fail "injection.enabled needs injection.validation.enabled, or a pod with an error would start without its secrets: set both to true, or both to false" -}}
+{{- end -}}
+{{- if and .Values.injection.enabled (not (include "kubernetes-vault.hasIdentity" .)) -}}
+{{- fail "injection.enabled: labelled pods authenticate the controller, which has no certificate without vault.token; set config.raft.secrets or config.raft.tls, or injection.enabled=false" -}}
+{{- end -}}
 {{- else if not (or .Values.serviceAccountLogin.enabled .Values.watcher.enabled) -}}
 {{- fail "controller.enabled=false leaves nothing to install: set serviceAccountLogin.enabled=true" -}}
-{{- else -}}
-{{- range $key := list "calls" "injection" "restarts" -}}
-{{- if (get $.Values $key).enabled -}}
-{{- fail (printf "%s.enabled needs the controller: set it to false, or set controller.enabled=true" $key) -}}
-{{- end -}}
-{{- end -}}
+{{- else if .Values.restarts.enabled -}}
+{{- fail "restarts.enabled needs the controller: set it to false, or set controller.enabled=true" -}}
 {{- end -}}
 {{- end }}
 
@@ -77,7 +84,7 @@
 {{- $name := .Values.fullnameOverride -}}
 {{- include "kubernetes-vault.owner" (list . "v1" "Service" .Release.Namespace $name "set fullnameOverride to another name") -}}
 {{- if .Values.rbac.create -}}
-{{- include "kubernetes-vault.owner" (list . "rbac.authorization.k8s.io/v1" "Role" .Values.watchNamespace $name "set fullnameOverride to another name") -}}
+{{- include "kubernetes-vault.owner" (list . "rbac.authorization.k8s.io/v1" "Role" (include "kubernetes-vault.watchNamespace" .) $name "set fullnameOverride to another name") -}}
 {{- end -}}
 {{- if include "kubernetes-vault.createsPriorityClass" . -}}
 {{- $name := include "kubernetes-vault.priorityClass" . -}}

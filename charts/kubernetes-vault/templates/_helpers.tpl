@@ -1,6 +1,3 @@
-{{/* `helm upgrade --reuse-values` ignores this chart's values.yaml. So a value that the last release lacks may be
-missing, together with its parent. values.schema.json requires each older one that the templates cannot do without. */}}
-
 {{/* Never change the selector: Kubernetes rejects that for an existing StatefulSet. */}}
 {{- define "kubernetes-vault.selector" -}}
 app.kubernetes.io/name: {{ .Values.fullnameOverride }}
@@ -34,6 +31,16 @@ annotations:
 {{/* Empty for an installation that has only policies. */}}
 {{- define "kubernetes-vault.hasController" -}}
 {{- if .Values.controller.enabled }}true{{ end -}}
+{{- end }}
+
+{{/* Not empty if a policy completes the pods with the label vault-approle. */}}
+{{- define "kubernetes-vault.injects" -}}
+{{- if and .Values.controller.enabled .Values.injection.enabled }}true{{ end -}}
+{{- end }}
+
+{{/* Not empty if a policy refuses such pods that cannot work. */}}
+{{- define "kubernetes-vault.validates" -}}
+{{- if and .Values.controller.enabled .Values.injection.validation.enabled }}true{{ end -}}
 {{- end }}
 
 {{/* The value of VAULT_TLS_KEY_EXCHANGE, or empty for the default. */}}
@@ -73,40 +80,18 @@ annotations:
 {{- if .image.digest }}@{{ .image.digest }}{{ else }}:{{ .image.tag | default .root.Chart.AppVersion }}{{ end -}}
 {{- end }}
 
-{{/* The values whose image is not that of image.yaml, or has another version as its tag. Any other tag says nothing. */}}
-{{- define "kubernetes-vault.otherImages" -}}
-{{- $built := .Files.Get "image.yaml" | fromYaml -}}
-{{- $images := dict "injection.image" (list .Values.injection.image ($built.injection).image) -}}
-{{- if or (include "kubernetes-vault.hasController" .) .Values.watcher.enabled -}}
-{{- $_ := set $images "image" (list .Values.image $built.image) -}}
-{{- end -}}
-
-{{- $others := list -}}
-{{- range $key, $pair := $images -}}
-{{- $used := first $pair | default dict -}}
-{{- $digest := (last $pair | default dict).digest -}}
-{{- $tag := toString $used.tag -}}
-{{- if and $used.digest $digest (ne $used.digest $digest) -}}
-{{- $others = append $others (print $key ".digest") -}}
-{{- else if and (not $used.digest) (regexMatch `^[0-9]+\.[0-9]+\.[0-9]+$` $tag) (ne $tag $.Chart.AppVersion) -}}
-{{- $others = append $others (print $key ".tag") -}}
-{{- end -}}
-{{- end -}}
-{{- join " and " $others -}}
-{{- end }}
-
 {{- define "kubernetes-vault.config" -}}
 {{- $given := .Values.config.vault | default dict -}}
-{{- $vault := dict "addr" (.Values.vault.addr | default "$VAULT_ADDR") "wrappingTTL" "60s" -}}
-{{- if not (or $given.kubernetesAuth $given.tokenFile) -}}
+{{- $vault := dict "addr" (.Values.vault.addr | default "$VAULT_ADDR") "wrappingTTL" "60s" "tls" (dict "required" true) -}}
+{{- if not (or $given.kubernetesAuth $given.tokenFile (include "kubernetes-vault.hasJwtLogin" .)) -}}
 {{- $_ := set $vault "token" "$VAULT_TOKEN" -}}
 {{- end -}}
 {{- if .Values.vault.caCert -}}
-{{- $_ := set $vault "tls" (dict "caCert" "/kubernetes-vault/vault-ca.crt") -}}
+{{- $_ := set $vault.tls "caCert" "/kubernetes-vault/vault-ca.crt" -}}
 {{- end -}}
 {{- $own := dict "vault" $vault "prometheus" (dict "address" ":9090") "log" (dict "level" "info") -}}
 {{- $_ := set $own "kubernetes" (dict
-  "watchNamespace" .Values.watchNamespace
+  "watchNamespace" (include "kubernetes-vault.watchNamespace" .)
   "serviceNamespace" .Release.Namespace
   "service" .Values.fullnameOverride) -}}
 {{- range $key, $value := .Values.caConfigMap.labels -}}
@@ -125,9 +110,9 @@ annotations:
 {{- if .Values.restarts.enabled -}}
 {{- $_ := set $own "restarts" .Values.restarts -}}
 {{- end -}}
-{{- $config := mergeOverwrite $own (deepCopy .Values.config) -}}
-{{- $mount := .Values.vault.pkiMount -}}
-{{- range $tls := list ($config.raft).tls $config.prometheus.tls -}}
+{{- $config := mergeOverwrite $own (include "kubernetes-vault.installationConfig" . | fromYaml) (deepCopy .Values.config) -}}
+{{- $mount := include "kubernetes-vault.pkiMount" . -}}
+{{- range $tls := list ($config.raft).tls ($config.prometheus).tls -}}
 {{- if eq (toString ($tls).vaultCertBackend) "pki" -}}
 {{- $_ := set $tls "vaultCertBackend" $mount -}}
 {{- end -}}
@@ -188,6 +173,13 @@ volumes:
     secret:
       secretName: {{ quote . }}
   {{- end }}
+  {{- if include "kubernetes-vault.mountsLoginToken" . }}
+  # The API server does not accept this audience.
+  - name: vault-login
+    projected:
+      sources:
+        - serviceAccountToken: {audience: kubernetes-vault-login, expirationSeconds: 600, path: token}
+  {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -247,6 +239,9 @@ volumeMounts:
   - name: tls
     mountPath: /tls
     readOnly: true
+  {{- end }}
+  {{- if include "kubernetes-vault.mountsLoginToken" . }}
+  - {name: vault-login, mountPath: /var/run/secrets/vault, readOnly: true}
   {{- end }}
   {{- with .Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}

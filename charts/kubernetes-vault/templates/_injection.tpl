@@ -23,10 +23,10 @@ unescaped, which YAML reads as a line break. */}}
 
 {{/* Like the controller, it ignores letter case. The API server refuses a policy with an invalid pattern. */}}
 {{- define "kubernetes-vault.watchedInCel" -}}
-{{- if hasPrefix "~" .Values.watchNamespace -}}
-request.namespace.matches({{ print "(?i)" (trimPrefix "~" .Values.watchNamespace) | printf "%+q" }})
+{{- if hasPrefix "~" (include "kubernetes-vault.watchNamespace" .) -}}
+request.namespace.matches({{ print "(?i)" (trimPrefix "~" (include "kubernetes-vault.watchNamespace" .)) | printf "%+q" }})
 {{- else -}}
-request.namespace == {{ lower .Values.watchNamespace | printf "%+q" }}
+request.namespace == {{ lower (include "kubernetes-vault.watchNamespace" .) | printf "%+q" }}
 {{- end -}}
 {{- end }}
 
@@ -41,7 +41,7 @@ request.namespace == {{ lower .Values.watchNamespace | printf "%+q" }}
 {{- if or $found (and $given (not ($apis.Has "v1/Pod"))) -}}
 {{- $found | default $given -}}
 {{- else if $apis.Has "v1/Pod" -}}
-{{- $value := .Values.injection.enabled | ternary "injection.enabled" "serviceAccountLogin.injection" -}}
+{{- $value := include "kubernetes-vault.injects" . | empty | ternary "serviceAccountLogin.injection" "injection.enabled" -}}
 {{- fail (printf "%[1]s: this cluster has no MutatingAdmissionPolicy %[2]s. v1 needs Kubernetes 1.36, and v1beta1 needs 1.34 with its feature gate. Correct injection.apiVersion, or set %[1]s=false and use the Kustomize component: docs/annotations.md" $value ($given | default "API")) -}}
 {{- else if semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version -}}
 v1
@@ -109,9 +109,9 @@ kubernetes-vault://{{ .Release.Namespace }}/{{ .Values.fullnameOverride }}
 {{- /* First, because the last definition counts. */ -}}
 {{- $_ := set $settings "env" (prepend $settings.env (dict "name" "VAULT_TLS_KEY_EXCHANGE" "value" .)) -}}
 {{- end -}}
-{{- with $values.store -}}
+{{- with (.root.Values.installation).store -}}
 {{- if regexMatch "^(sys|auth)(/|$)|(^|/)[.][.]?(/|$)" . -}}
-{{- fail "injection.store must be the mount of a KV store, such as secret: not sys or auth, and without a part . or .." -}}
+{{- fail "installation.store must be the mount of a KV store, such as secret: not sys or auth, and without a part . or .." -}}
 {{- end -}}
 {{- /* The schema allows no $, which the kubelet would expand. */ -}}
 {{- $_ := set $settings "env" (prepend $settings.env (dict "name" "SECRET_STORE" "value" .)) -}}
@@ -153,4 +153,30 @@ It stays after `helm uninstall`: otherwise labelled pods would then start with "
     "argocd.argoproj.io/compare-options" "IgnoreExtraneous")
   "binding" (dict "validationActions" (list "Deny"))
   "settings" (dict "audience" (include "kubernetes-vault.audience" .root) "label" .label "marker" .marker)) -}}
+{{- end }}
+
+{{/* A policy of injection/workloads.yaml. From `root`, `name`, `files`, `settings` and `action`. At the operation
+`skipsPodsAt`, other pods cost the API server nothing. At `seesLabelledPodsAt`, it sees those with one of `labels`. */}}
+{{- define "kubernetes-vault.workloadPolicy" -}}
+{{- $pods := dict "apiGroups" (list "") "apiVersions" (list "v1") "resources" (list "pods") "scope" "*" -}}
+{{- $all := dict "matchPolicy" "Equivalent" "namespaceSelector" dict "objectSelector" dict -}}
+
+{{- /* A selector has no "or", so each label has its own binding. */ -}}
+{{- $bindings := dict -}}
+{{- range .labels -}}
+{{- $match := set (deepCopy $all) "resourceRules" (list (set (deepCopy $pods) "operations" (list $.seesLabelledPodsAt))) -}}
+{{- $_ := set $match.objectSelector "matchExpressions" (list (dict "key" (print "pod.boostport.com/" .) "operator" "Exists")) -}}
+{{- $_ := set $bindings (print "-" .) (dict "validationActions" (list $.action) "matchResources" $match) -}}
+{{- end -}}
+{{- $_ := set $all "excludeResourceRules" (list (set $pods "operations" (list .skipsPodsAt))) -}}
+
+{{- include "kubernetes-vault.policy" (dict
+  "root" .root
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" .name
+  "files" .files
+  "binding" (dict "validationActions" (list .action) "matchResources" $all)
+  "moreBindings" $bindings
+  "settings" .settings) -}}
 {{- end }}

@@ -56,7 +56,7 @@ Helm's user may lack the permission to read namespaces, so only one whose Role i
 {{- define "kubernetes-vault.watcher.mount" -}}
 {{- $login := .Values.serviceAccountLogin -}}
 {{- $ofPods := and $login.enabled $login.mount -}}
-{{- $ofController := ((.Values.config.vault).kubernetesAuth).mount -}}
+{{- $ofController := include "kubernetes-vault.loginMount" . -}}
 {{- coalesce .Values.watcher.vault.mount $ofController $ofPods "kubernetes-vault-jwt" -}}
 {{- end }}
 

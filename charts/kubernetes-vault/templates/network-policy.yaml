@@ -1,8 +1,8 @@
 {{- if include "kubernetes-vault.hasController" . }}
 {{- if .Values.networkPolicy.enabled }}
 {{- /* A policy cannot select by a regular expression. The controller refuses pods that it does not watch. */}}
-{{- $namespaces := dict "matchLabels" (dict "kubernetes.io/metadata.name" .Values.watchNamespace) }}
-{{- $watched := list (dict "namespaceSelector" (hasPrefix "~" .Values.watchNamespace | ternary dict $namespaces)) }}
+{{- $namespaces := dict "matchLabels" (dict "kubernetes.io/metadata.name" (include "kubernetes-vault.watchNamespace" .)) }}
+{{- $watched := list (dict "namespaceSelector" (hasPrefix "~" (include "kubernetes-vault.watchNamespace" .) | ternary dict $namespaces)) }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

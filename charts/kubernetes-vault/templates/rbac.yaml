@@ -8,12 +8,12 @@ metadata:
 {{- end }}
 {{- if .Values.rbac.create }}
 {{- $name := .Values.fullnameOverride }}
-{{- $isPattern := hasPrefix "~" .Values.watchNamespace }}
+{{- $isPattern := hasPrefix "~" (include "kubernetes-vault.watchNamespace" .) }}
 {{- /* Kubernetes cannot grant permissions for a regular expression, so that needs a ClusterRole. Each installation has its own. */}}
 {{- $pods := dict
   "kind" (ternary "ClusterRole" "Role" $isPattern)
   "name" (ternary (printf "%s-%s" $name .Release.Namespace) $name $isPattern)
-  "namespace" (ternary "" .Values.watchNamespace $isPattern)
+  "namespace" (ternary "" (include "kubernetes-vault.watchNamespace" .) $isPattern)
   "rules" (list
     (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list" "watch"))
     (dict "apiGroups" (list "events.k8s.io") "resources" (list "events") "verbs" (list "create" "patch"))

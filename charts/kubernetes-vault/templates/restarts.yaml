@@ -1,8 +1,5 @@
 {{- /* rbac.yaml has the permission that this policy limits. */ -}}
 {{- if .Values.restarts.enabled -}}
-{{- if not (and .Values.calls.enabled (include "kubernetes-vault.hasIdentity" .)) -}}
-{{- fail "restarts.enabled: pods report their outdated secrets at the port for calls; set calls.enabled=true, and without vault.token also config.raft.secrets or config.raft.tls" -}}
-{{- end -}}
 {{- include "kubernetes-vault.needsValidatingPolicies" (list . "restarts.enabled") -}}
 {{- $user := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "kubernetes-vault.account" .) -}}
 {{- $condition := dict "name" "is-the-controller" "expression" (printf "request.userInfo.username == %+q" $user) -}}

@@ -1,5 +1,5 @@
 {{- $login := .Values.serviceAccountLogin -}}
-{{- if or .Values.injection.enabled (and $login.enabled $login.injection) -}}
+{{- if or (include "kubernetes-vault.injects" .) (and $login.enabled $login.injection) -}}
 {{- /* A selector has no "or", so each label has its own binding. */ -}}
 {{- $bindings := dict -}}
 {{- range list "approle" "role" -}}

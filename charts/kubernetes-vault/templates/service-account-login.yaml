@@ -27,10 +27,9 @@
   "login" "policies/service-account-login.yaml"
   "overrides" $match.mutating
   "settings" (dict
-    "calls" (and .Values.calls.enabled $values.rolesHaveAudience | default false)
+    "calls" (and .Values.controller.enabled .Values.calls.enabled $values.rolesHaveAudience | default false)
     "env" $env
     "loginAudience" ($values.audience | default "")
-    "validation" true
     "vaultCaSources" $sources)) -}}
 {{- end -}}
 

@@ -41,18 +41,7 @@ spec:
         {{- toYaml $context | nindent 8 }}
         {{- end }}
       affinity:
-        {{- with .Values.affinity }}
-        {{- toYaml . | replace "{name}" $.Values.fullnameOverride | nindent 8 }}
-        {{- else }}
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    {{- include "kubernetes-vault.selector" . | nindent 20 }}
-        {{- end }}
+        {{- include "kubernetes-vault.affinity" . | nindent 8 }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
         {{- toYaml . | replace "{name}" $.Values.fullnameOverride | nindent 8 }}
@@ -107,6 +96,6 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size }}
+            storage: {{ quote .Values.persistence.size }}
       {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-# Add this to recommended.yaml: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
+# For an installation of vault/install.sh: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
 # docs/authentication.md has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
 serviceMonitor:
   enabled: true
@@ -19,10 +19,10 @@ extraObjects:
         {{- with (.Values.config.vault).namespace }}
         namespace: {{ quote . }}
         {{- end }}
-        path: {{ .Values.vault.pkiMount }}/sign/prometheus
+        path: {{ printf "%s/sign/prometheus" (include "kubernetes-vault.pkiMount" .) | quote }}
         auth:
           kubernetes:
-            mountPath: /v1/auth/{{ required "values/cert-manager.yaml needs values/recommended.yaml" ((.Values.config.vault).kubernetesAuth).mount }}
+            mountPath: {{ include "kubernetes-vault.loginMount" . | required "values/cert-manager.yaml needs installation.name" | print "/v1/auth/" | quote }}
             role: kubernetes-vault-scraper
             serviceAccountRef: {name: kubernetes-vault-scraper}
   # cert-manager logs in to Vault with a token of this service account.

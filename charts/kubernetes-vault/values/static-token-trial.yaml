@@ -1,12 +1,11 @@
-# For the sample application. Only pods that prove their identity get a token, and only of the AppRoles below.
+# For the sample application, and a Vault that may lack TLS. Only pods that prove their identity get a token, and only of the AppRoles below.
 watchNamespace: default
-bindingsRequired: true
+replicaCount: 1
 bindings:
   - name: sample-app
     approles: [sample-app]
     namespaces: [default]
     authenticated: true
-calls:
-  enabled: true
-rbac:
-  tokenReview: true
+config:
+  vault:
+    tls: {required: false}

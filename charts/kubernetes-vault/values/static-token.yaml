@@ -1,31 +1,19 @@
 # Three controllers with TLS everywhere. Their certificates are issued by Vault's PKI. Needs a Secret
 # `kubernetes-vault-tls` with `vault-ca.crt`, the CA that signed Vault's certificate.
 #
-# This file has no bindings. Add your own, or team-bindings.yaml. Without them, every served pod may have every AppRole.
-replicaCount: 3
-calls:
-  enabled: true
+# This file has no bindings. Add your own, or team-bindings.yaml.
 config:
   vault:
-    tls: {required: true, caCert: /tls/vault-ca.crt}
+    tls: {caCert: /tls/vault-ca.crt}
   raft:
     tls: {vaultCertBackend: pki, vaultCertRole: kubernetes-vault-peer}
   prometheus:
     tls: {vaultCertBackend: pki, vaultCertRole: kubernetes-vault-metrics, vaultCABackends: [pki]}
 tls:
   existingSecret: kubernetes-vault-tls
-priorityClass:
-  create: true
-networkPolicy:
-  enabled: true
 # Never two on one node: losing a node then costs one replica, and the other two are a majority.
 affinity:
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       - topologyKey: kubernetes.io/hostname
         labelSelector: {matchLabels: {app.kubernetes.io/name: "{name}"}}
-topologySpreadConstraints:
-  - maxSkew: 1
-    topologyKey: topology.kubernetes.io/zone
-    whenUnsatisfiable: ScheduleAnyway
-    labelSelector: {matchLabels: {app.kubernetes.io/name: "{name}"}}

@@ -1,4 +1,4 @@
-# For a trial, after recommended.yaml: one replica, a cluster with one node, and a Vault that may lack TLS.
+# For a trial: one replica, a cluster with one node, and a Vault that may lack TLS.
 replicaCount: 1
 affinity:
   podAntiAffinity:

@@ -118,7 +118,7 @@ create="create namespace $namespace"
 if [ -f "$here/../Chart.yaml" ]; then
   chart=$(cd "$here/.." && pwd)
   what="the Helm chart's profile production"
-  apply="helm upgrade --install kubernetes-vault $chart -n $namespace --values $chart/image.yaml"
+  apply="helm upgrade --install kubernetes-vault $chart -n $namespace"
   apply="$apply --values $chart/values/static-token.yaml --values $chart/values/team-bindings.yaml"
   [ "$mount" = pki ] || apply="$apply --set vault.pkiMount=$mount"
   [ "$service" = kubernetes-vault ] || apply="$apply --set fullnameOverride=$service"
@@ -137,9 +137,10 @@ else
   [ "$mount" = pki ] || flags="$flags --pki-mount=$mount"
   apply="kubectl apply -k deploy/production"
   [ -z "$flags" ] || apply="kubernetes-vault manifests production$flags | kubectl apply --server-side -f -"
+  apply="$(bindings_command kubernetes-vault-bindings)
+  $apply"
   scope="For others, print your own manifests:
-docs/other-installations.md, \"Manifests\". It has no bindings, so each of their pods may have every AppRole of the controller's
-policy: docs/bindings.md."
+docs/other-installations.md, \"Manifests\". The bindings say which pods may have which AppRoles: docs/bindings.md."
   if [ "$service" != kubernetes-vault ]; then
     printf '\n%s\n' "Vault's PKI is ready. Only the Helm chart can rename the service. Install it with:" \
       "  --set fullnameOverride=$service --set vault.pkiMount=$mount"

@@ -1,8 +1,8 @@
-# Turns the values of a release into a values file. It leaves out the images, so that those of image.yaml apply:
+# Turns the values of a release into a values file. It leaves out the images, so that those of the chart apply:
 #
 #   helm get values RELEASE -o yaml | awk -f release-values.awk
 
-# Helm forgets a null. Without it, recommended.yaml would bring back its binding for all namespaces after a user has removed it.
+# Helm forgets a null. Without it, installation.name would bring back its binding for all namespaces after a user has removed it.
 function end_bindings() {
   if (lacks_binding) print "  namespaces: null"
   lacks_binding = 0

@@ -178,8 +178,7 @@ create="create namespace $namespace"
 if [ -f "$here/../Chart.yaml" ]; then
   chart=$(cd "$here/.." && pwd)
   what="the controller"
-  install="helm install kubernetes-vault $chart -n $namespace --values $chart/image.yaml"
-  install="$install --values $chart/values/static-token-trial.yaml"
+  install="helm install kubernetes-vault $chart -n $namespace --values $chart/values/static-token-trial.yaml"
   [ -z "$own_ca" ] || install="$install --set-file vault.caCert=${VAULT_CACERT:-vault-ca.crt}"
   [ -z "${VAULT_NAMESPACE:-}" ] || install="$install --set config.vault.namespace=$VAULT_NAMESPACE"
   sample="kubectl apply -f $chart/examples/sample-app.yaml"
@@ -207,6 +206,8 @@ EOF
     install="kubernetes-vault manifests quick-start --namespace=$namespace | kubectl apply --server-side -f -"
     sample="kubernetes-vault manifests sample-app --controller-namespace=$namespace | kubectl apply --server-side -f -"
   fi
+  install="$(bindings_command kubernetes-vault-quick-start-bindings)
+  $install"
 fi
 
 cat <<EOF

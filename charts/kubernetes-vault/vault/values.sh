@@ -36,7 +36,10 @@ check_values_options() {
 check_owner_of_values() {
   [ -e "$values_file" ] || return 0
 
-  owner=$(KEY=config.vault.approleMount FILE=$values_file LC_ALL=C awk -f "$here/missing-values.awk" < /dev/null)
+  for key in config.vault.approleMount installation.name; do
+    owner=$(KEY=$key FILE=$values_file LC_ALL=C awk -f "$here/missing-values.awk" < /dev/null)
+    [ -z "$owner" ] || break
+  done
   [ "$owner" != "$installation" ] && [ -n "$owner" ] && has_line "$installations" "$owner" || return 0
   mismatch "$values_file belongs to the installation $owner, and not to $installation. Name another file with --values."
 }
@@ -60,24 +63,27 @@ may_have_release() {
   echo "$controllers" | grep -q "^$namespace " || { [ -n "$jwt_mount" ] && [ -z "$recorded_kv" ]; }
 }
 
+# A guessed store may be that of another cluster.
+installation_values() {
+  printf 'installation:\n  name: %s\n' "$(yaml_string "$installation")"
+  [ -z "$is_kv_known" ] || echo "  store: $(yaml_string "$kv")"
+}
+
 vault_values() {
-  echo "vault:"
-  if ! is_local || [ -n "${POD_VAULT_ADDR:-}" ]; then
-    echo "  addr: $(yaml_string "$addr")"
-  fi
-  echo "  pkiMount: $(yaml_string "$pki")"
+  has_addr=
+  if ! is_local || [ -n "${POD_VAULT_ADDR:-}" ]; then has_addr=yes; fi
   certificates=$(ca_certificates)
+
+  # A key with nothing below it is an error.
+  [ -z "$has_addr$certificates" ] || echo "vault:"
+  [ -z "$has_addr" ] || echo "  addr: $(yaml_string "$addr")"
   if [ -n "$certificates" ]; then
     echo "  caCert: |"
     echo "$certificates" | sed 's/^/    /'
   fi
 
-  echo "config:"
-  echo "  vault:"
+  [ -z "${VAULT_NAMESPACE:-}$trial" ] || printf 'config:\n  vault:\n'
   [ -z "${VAULT_NAMESPACE:-}" ] || echo "    namespace: $(yaml_string "$VAULT_NAMESPACE")"
-  echo "    approleMount: $(yaml_string "$installation")"
-  echo "    kubernetesAuth:"
-  echo "      mount: $(yaml_string "$jwt")"
   [ -z "$trial" ] || echo "    tls: {required: false} # for a trial"
 }
 
@@ -104,11 +110,8 @@ EOF
   login_namespace=${VAULT_NAMESPACE:-}
 }
 
-# A guessed store may be that of another cluster.
 injection_values() {
-  [ -z "$is_kv_known$login_namespace" ] || echo "injection:"
-  [ -z "$is_kv_known" ] || echo "  store: $(yaml_string "$kv")"
-  [ -z "$login_namespace" ] || printf '  env: [{name: VAULT_NAMESPACE, value: %s}]\n' "$(yaml_string "$login_namespace")"
+  [ -z "$login_namespace" ] || printf 'injection:\n  env: [{name: VAULT_NAMESPACE, value: %s}]\n' "$(yaml_string "$login_namespace")"
 }
 
 watcher_values() {
@@ -118,6 +121,7 @@ watcher_values() {
 }
 
 all_values() {
+  installation_values
   vault_values
   controller_values
 
@@ -135,7 +139,7 @@ all_values() {
 
 warn_of_new_values() {
   case $addr:$trial in
-    http://*:) warn "values/recommended.yaml requires https, so the controller will not start with $addr. For a trial, \
+    http://*:) warn "the chart requires https, so Helm will refuse $addr. For a trial, \
 delete $values_file, and run this again with --trial." ;;
   esac
 
@@ -164,7 +168,7 @@ create_values_file() {
     return
   fi
 
-  comment="# The values of the installation $installation. Helm reads them after values/recommended.yaml."
+  comment="# The values of the installation $installation."
   (set -C && printf '%s\n%s\n' "$comment" "$1" > "$values_file") ||
     stop "cannot create $values_file. Vault is ready, so run this again with another file."
   printf '\nWrote %s. Keep it in Git, and make each later change there.\n' "$values_file"
@@ -215,8 +219,7 @@ print_helm_command() {
 
 This command installs the chart, applies a change of that file, and upgrades:
 
-  helm upgrade --install $release $(quoted "$chart") -n $namespace --create-namespace --wait \\
-    --values $(quoted "$chart/image.yaml") --values $(quoted "$chart/values/recommended.yaml") --values $(quoted "$values_file")
+  helm upgrade --install $release $(quoted "$chart") -n $namespace --create-namespace --wait --values $(quoted "$values_file")
 EOF
 }
 
@@ -225,21 +228,17 @@ print_values_to_set() {
   ! is_local || addr="ADDRESS (pods cannot reach $addr: use an address that they can reach)"
   cat <<EOF
 
-Vault is ready. Install the chart in the namespace $namespace, with values/recommended.yaml and these values.
+Vault is ready. Install the chart in the namespace $namespace, with these values.
 --values FILE writes them into a file.
 
+  installation.name=$installation
   vault.addr=$addr
 EOF
   [ -z "${VAULT_CACERT:-}" ] || echo "  vault.caCert: the content of $VAULT_CACERT"
   [ -z "${VAULT_NAMESPACE:-}" ] || echo "  config.vault.namespace=$VAULT_NAMESPACE"
-  [ -z "$is_kv_known" ] || echo "  injection.store=$kv"
+  [ -z "$is_kv_known" ] || echo "  installation.store=$kv"
   [ "$service" = kubernetes-vault ] || echo "  fullnameOverride=$service"
   [ "$account" = "$service" ] || echo "  serviceAccount.name=$account"
-  [ "$installation" = kubernetes-vault ] || cat <<EOF
-  vault.pkiMount=$pki
-  config.vault.approleMount=$installation
-  config.vault.kubernetesAuth.mount=$jwt
-EOF
   [ -z "$watcher" ] || cat <<EOF
   watcher.enabled=true
   watcher.vault.mount=$jwt

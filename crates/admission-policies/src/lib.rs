@@ -20,3 +20,7 @@ pub const MUTATING_END: &str = concat!(
 );
 
 pub const VALIDATING: &str = include_str!("../injection/validating.yaml");
+
+pub const WORKLOADS: &str = include_str!("../injection/workloads.yaml");
+
+pub const HELM_OBJECTS: &str = include_str!("../injection/helm-objects.yaml");

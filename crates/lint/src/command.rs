@@ -63,7 +63,7 @@ pub struct Flags {
     /// Print the least Vault policy for the pods with this role. If it could lack a path, print nothing.
     #[arg(long, value_name = "ROLE", value_parser = role, conflicts_with_all = ["patches", "references"])]
     policy: Option<String>,
-    /// For --policy and --references: the mount that ~ stands for, as in the chart's injection.store.
+    /// For --policy and --references: the mount that ~ stands for, as in the chart's installation.store.
     #[arg(long, value_name = "MOUNT", requires = "listing")]
     store: Option<Store>,
     /// For --policy: the engine of a mount, which is kv2, kv1, pki or other [default: secret=kv2]. Can be repeated.
@@ -205,7 +205,7 @@ pub enum ReleaseError {
     Input(Box<dyn std::error::Error + Send + Sync>),
     #[error("the input has no objects. Check the command that has rendered it")]
     Empty,
-    #[error("a reference starts with ~/. Add --store MOUNT, with the value of the chart's injection.store")]
+    #[error("a reference starts with ~/. Add --store MOUNT, with the value of the chart's installation.store")]
     NoStore,
 }
 

@@ -8,6 +8,9 @@ use crate::yaml::{self, Budget, Document, Input, Node};
 /// Of our labels and annotations.
 pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";
 
+/// Without this annotation, the API server refuses a Secret or ConfigMap from Helm that has a reference.
+pub(crate) const MARK: (&str, &str) = ("references", "allowed");
+
 /// Of a name or a key in a finding. Kubernetes allows 253.
 const NAME_BYTES_MAX: usize = 500;
 
@@ -121,6 +124,10 @@ impl<'a> Object<'a> {
 
     pub(crate) fn ignores_references(&self) -> bool {
         option(self.node, "unresolved-references") == Some("ignore")
+    }
+
+    pub(crate) fn has_mark(&self) -> bool {
+        option(self.node, MARK.0) == Some(MARK.1)
     }
 
     /// The kubelet reads such a Secret before any container starts.

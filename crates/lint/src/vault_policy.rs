@@ -49,7 +49,9 @@ pub(crate) enum PolicyError {
     Special(String),
     #[error("the rule for {0} depends on its secrets engine. Add --mount MOUNT=kv2, kv1, pki or other")]
     UnknownMount(String),
-    #[error("the rule for {0} depends on the store. Add --store MOUNT, with the value of the chart's injection.store")]
+    #[error(
+        "the rule for {0} depends on the store. Add --store MOUNT, with the value of the chart's installation.store"
+    )]
     NoStore(String),
 }
 

@@ -74,7 +74,7 @@ pub enum ReferenceError {
     #[error("this container lacks the variable {0}. Define it with a fieldRef")]
     MissingVariable(&'static str),
     #[error(
-        "~ stands for the installation's store, and this pod has none. Set injection.store in the chart, or \
+        "~ stands for the installation's store, and this pod has none. Set installation.store in the chart, or \
          {STORE_VARIABLE} with manual injection"
     )]
     NoStore,

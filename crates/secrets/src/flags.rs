@@ -69,7 +69,7 @@ pub struct Flags {
     /// For -f: Secrets and ConfigMaps that the pods read, and that are not in the manifests. Can be repeated.
     #[arg(long, value_name = "FILE", requires = "files")]
     pub(crate) existing: Vec<PathBuf>,
-    /// For -f: the mount that ~ stands for, as in the chart's injection.store.
+    /// For -f: the mount that ~ stands for, as in the chart's installation.store.
     #[arg(long, value_name = "MOUNT", requires = "files")]
     pub(crate) store: Option<lint::Store>,
     /// For -f: such an object has no reference. Write secret/NAME or configmap/NAME. Can be repeated.

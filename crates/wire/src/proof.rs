@@ -29,7 +29,8 @@ pub const IDENTITY_PATH: &str = "/var/run/secrets/kubernetes-vault";
 /// `addr`, and optionally `caCert`, `serverName`, `keyExchange` and `namespace`.
 pub const VAULT_FILE: &str = "vault.json";
 
-const SCHEME: &str = "kubernetes-vault://";
+/// The start of the audience of each controller.
+pub const SCHEME: &str = "kubernetes-vault://";
 
 /// The audience of tokens for the controller behind this service. They are useless at any other controller.
 #[must_use]

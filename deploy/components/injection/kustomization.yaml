@@ -109,7 +109,7 @@ patches:
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-unresolved-references"}
     patch: |
       - {op: test, value: a, path: "/the component does not support vault-unresolved-references: remove it"}
-  # The component resolves no variable, so only the validating policy reads this annotation.
+  # The component resolves no variable, so this annotation only allows text that resembles a reference.
   - target:
       annotationSelector: vault-pending, pod.boostport.com/vault-literal-env, pod.boostport.com/vault-literal-env notin (true, false)
     patch: |
@@ -205,5 +205,5 @@ patches:
       - {op: copy, from: /pod/metadata/annotations/pod.boostport.com~1vault-memory, path: /init/resources/requests/memory}
       - {op: copy, from: /init/resources/requests/memory, path: /init/resources/limits/memory}
 
-# 5. Add the mounts to the pod's own containers. 6. Insert our containers, and undo steps 1 and 2.
-transformers: [add-mounts.yaml, finish.yaml]
+# 5. Refuse a reference in a variable. 6. Add the mounts to the pod's own containers. 7. Insert our containers, and undo steps 1 and 2.
+transformers: [refuse-references.yaml, add-mounts.yaml, finish.yaml]

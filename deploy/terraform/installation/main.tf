@@ -1,4 +1,4 @@
-# Sets up Vault once for the chart's values/recommended.yaml. It creates the same objects as deploy/vault/install.sh, whose
+# Sets up Vault once for the chart's installation.name. It creates the same objects as deploy/vault/install.sh, whose
 # comments explain the settings, but no KV store.
 
 terraform {

@@ -110,7 +110,7 @@ async fn deleted_files_keep_the_old_bindings() {
         fs::remove_file(directory.join("more.yaml")).unwrap();
         fs::remove_file(directory.join("teams.yaml")).unwrap();
     });
-    assert!(empty.await.contains("no bindings. To let"));
+    assert!(empty.await.contains("no bindings. Add a"));
 
     let gone = running.change(|directory| fs::remove_dir(directory).unwrap()).await;
     assert!(gone.contains("No such file") && gone.contains(&running.directory.path().display().to_string()), "{gone}");

@@ -2,6 +2,7 @@
 
 pub(super) mod sampling;
 pub(super) mod state;
+pub(super) mod token_check;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +54,8 @@ impl Endpoints for ReplicaState {
         let Some(raft) = self.raft.get() else {
             return Err(self.startup.waits_for().map_or(ProbeError::NotStarted, ProbeError::Waiting));
         };
-        ready(raft.ready(), self.stale())
+        ready(raft.ready(), self.stale())?;
+        self.cannot_verify_tokens.lock().clone().map_or(Ok(()), |cause| Err(ProbeError::NoTokens(cause)))
     }
 }
 

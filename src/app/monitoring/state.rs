@@ -34,6 +34,8 @@ pub(in crate::app) struct ReplicaState {
     pub(in crate::app) events: Arc<EventCounters>,
     pub(in crate::app) raft: OnceLock<Handle>,
     pub(in crate::app) startup: Startup,
+    /// The cause, until this replica has verified a token.
+    pub(in crate::app) cannot_verify_tokens: Mutex<Option<String>>,
     /// The last response of `/metrics`, and its time.
     pub(in crate::app) cached_metrics: Mutex<Option<(Instant, Vec<u8>)>>,
 }

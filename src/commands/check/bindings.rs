@@ -22,7 +22,11 @@ pub(super) fn offline(path: &Path, flags: &CheckFlags, namespace: Option<&str>) 
 
 /// `None` if the bindings have an error.
 pub(super) fn configured(config: &Config) -> (Option<Rules>, Vec<Finding>) {
-    let Some(files) = &config.bindings else {
+    let files = match config.required_bindings() {
+        Ok(files) => files,
+        Err(error) => return (None, vec![Finding::new(Group::Configuration, Level::Error, error.to_string())]),
+    };
+    let Some(files) = files else {
         let text = "there are no bindings: every pod in a watched namespace may use any AppRole of the policy";
         let warning = Finding::new(Group::Configuration, Level::Warning, text);
         return (Some(Rules::Open), vec![warning.remedy("set bindings.path, see docs/bindings.md")]);

@@ -13,6 +13,9 @@ use tokio::process::Command;
 
 use crate::helpers::world::World;
 
+/// With this variable, each file of the Go version works as it is.
+pub(crate) const GO_RISKS: (&str, &str) = ("ACCEPT_RISKS", "any-pod-gets-any-approle,any-server-gets-the-token");
+
 const METRICS_PORT: u16 = 9099;
 const HEALTH_PORT: u16 = 9098;
 
@@ -82,7 +85,7 @@ impl Controller {
             settings.yaml(ip, &directory.path().join("raft")),
         )?;
 
-        let environment = [("KUBECONFIG", settings.kubeconfig.to_str().unwrap_or_default())];
+        let environment = [("KUBECONFIG", settings.kubeconfig.to_str().unwrap_or_default()), GO_RISKS];
         let local = LocalController {
             process: program(arguments, &environment, directory.path())?,
             http: world.http.clone(),

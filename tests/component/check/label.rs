@@ -49,7 +49,7 @@ async fn install(suite: &Suite, namespace: &str, kind: &str) -> Result<()> {
     // The other cases share this cluster.
     for binding in objects.iter_mut().filter(|object| object["spec"]["policyName"].is_string()) {
         let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": namespace}});
-        binding["spec"]["matchResources"] = json!({"namespaceSelector": selector});
+        binding["spec"]["matchResources"]["namespaceSelector"] = selector;
     }
 
     suite.apply(objects.into()).await
@@ -215,7 +215,14 @@ async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()>
 
     let role = format!("{namespace}.web");
     suite.vault()?.create_approle("approle", &role, &["default"]).await?;
-    create_pod(suite, &namespace, "web", json!({"labels": {LABEL: role}})).await?;
+    create_pod(suite, &namespace, "changed", json!({"labels": {LABEL: role}})).await?;
+
+    // The simulated init container presents no token, so its copy of the pod has none for the controller.
+    let changed = suite.bed.kubectl(&["get", "pod/changed", "-n", &namespace, "-o=json"]).await?;
+    let mut copy: Value = serde_json::from_str(&changed.replace(wire::proof::SCHEME, "other://"))?;
+    let (labels, annotations) = (&copy["metadata"]["labels"], &copy["metadata"]["annotations"]);
+    copy["metadata"] = json!({"name": "web", "namespace": namespace, "labels": labels, "annotations": annotations});
+    suite.apply(json!([copy])).await?;
     let name = format!("{namespace}/web");
 
     let set_waiting = async |list: &str, container: &str, message: &str| {

@@ -61,7 +61,8 @@ impl Checked {
 
     pub(crate) fn with(suite: &Suite, namespaces: &str, token: &str, vault: &str, tls: &str) -> Result<Self> {
         let text = format!(
-            "vault:\n  addr: {vault}\n  token: {token}\n{tls}kubernetes:\n  watchNamespace: \"{namespaces}\"\n  \
+            "vault:\n  addr: {vault}\n  token: {token}\n{tls}acceptRisks: any-pod-gets-any-approle\n\
+             kubernetes:\n  watchNamespace: \"{namespaces}\"\n  \
              serviceNamespace: default\n  service: kubernetes\nraft: {{secrets: [{}]}}\n",
             "0123456789abcdef".repeat(3)
         );

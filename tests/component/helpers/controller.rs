@@ -97,6 +97,7 @@ impl Controller {
         let vault = settings.vault.as_deref().unwrap_or(suite.vault()?.address());
         let text = format!(
             "raftDir: {}\nvault:\n  addr: {vault}\n  token: {token}\n  wrappingTTL: {}\n{tls}\
+             acceptRisks: any-pod-gets-any-approle\n\
              kubernetes:\n  watchNamespace: \"{namespaces}\"\n  serviceNamespace: default\n  service: kubernetes\n{}\
              prometheus: {{address: \"{address}:9102\"}}\nhealth: {{address: \"{address}:8080\"}}\n{}",
             raft_dir.display(),

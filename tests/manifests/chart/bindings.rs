@@ -8,12 +8,11 @@ use serde_json::{Value, json};
 use support::pages::block;
 use testbed::Testbed;
 
-use crate::helpers::helm::{PRODUCTION, chart, done, helm_in, rendered, template};
+use crate::helpers::helm::{ONE_NAMESPACE, PRODUCTION, done, helm_in, rendered, template};
 
 testbed::cases! {
     NoServer: the_chart_mounts_the_bindings = bindings,
     NoServer: only_bindings_that_read_namespaces_get_the_right = namespace_rights,
-    NoServer: required_bindings_refuse_all_pods_when_empty = required,
     NoServer: bindings_by_name_merge = merged,
     #[pages("docs/bindings.md")]
     NoServer: example_of_a_binding_keeps_the_other_teams = examples,
@@ -85,29 +84,6 @@ fn allows(rules: &Rules, namespace: &str, role: &str) -> bool {
     RoleName::parse(role).is_ok_and(|role| rules.terms(namespace, "default", &role, &[]).is_some())
 }
 
-fn required() -> Result<()> {
-    for entry in std::fs::read_dir(chart().join("values"))? {
-        let path = entry?.path();
-        let values: Value = serde_yaml::from_str(&std::fs::read_to_string(&path)?)?;
-        ensure!(values["bindings"].is_null() || values["bindingsRequired"] == true, "{}", path.display());
-    }
-
-    let sample = "--values=values/static-token-trial.yaml";
-    ensure!(allows(&rules(&[sample])?, "default", "sample-app"));
-
-    for values in [
-        [sample, "--set-json=bindings=[]"],
-        [sample, "--set=bindings=null"],
-        [TEAMS, "--set=bindings.teams=null"],
-        ["--set=watchNamespace=default", "--set=bindingsRequired=true"],
-    ] {
-        let rules = rules(&values)?;
-        ensure!(!allows(&rules, "default", "sample-app") && !allows(&rules, "team-a", "team-a"), "{values:?}");
-    }
-
-    Ok(())
-}
-
 fn merged() -> Result<()> {
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(&file, "bindings:\n  shop: {approles: [shop], namespaces: [team-shop]}\n")?;
@@ -121,7 +97,7 @@ fn examples() -> Result<()> {
     const PAGE: &str = "docs/bindings.md";
     let file = tempfile::NamedTempFile::new()?;
     let own = format!("--values={}", file.path().display());
-    let production = ["--values=values/recommended.yaml", "--set=injection.apiVersion=v1", &own];
+    let production = ["--set=installation.name=kubernetes-vault", "--set=injection.apiVersion=v1", &own];
 
     for name in ["tenants", "values"] {
         std::fs::write(&file, block(PAGE, name)?)?;
@@ -180,21 +156,15 @@ fn same_verdict() -> Result<()> {
     Ok(())
 }
 
-/// An installation whose values are older than `bindingsRequired`.
 async fn last_binding(bed: &Testbed) -> Result<()> {
     const NAMESPACE: &str = "--namespace=last-binding";
 
     let watch = "--set=watchNamespace=last-binding";
-    done(bed, &["install", "release", ".", NAMESPACE, "--create-namespace", watch, ONE_BINDING]).await?;
+    done(bed, &["install", "release", ".", NAMESPACE, "--create-namespace", watch, ONE_BINDING, ONE_NAMESPACE]).await?;
 
     let upgrade = ["upgrade", "release", ".", NAMESPACE, "--reset-then-reuse-values", "--set-json=bindings=[]"];
     let error = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
-    ensure!(error.contains("removes the last binding. Set bindingsRequired=true"), "{error}");
-
-    for (value, warning) in [("true", "All pods are refused"), ("false", "there are no bindings")] {
-        let notes = done(bed, &[&upgrade[..], &[&format!("--set=bindingsRequired={value}")]].concat()).await?;
-        ensure!(notes.contains(warning), "{notes}");
-    }
+    ensure!(error.contains("removes the last binding"), "{error}");
 
     done(bed, &["uninstall", "release", NAMESPACE]).await?;
     bed.kubectl(&["delete", "namespace", "last-binding", "--wait=false"]).await.map(drop)

@@ -6,7 +6,7 @@ use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::deploy;
-use crate::helpers::helm::{done, helm_in};
+use crate::helpers::helm::{BINDING, ONE_NAMESPACE, done, helm_in};
 
 /// Other cases leave the usual one in the shared control plane.
 const CLASS: &str = "of-the-first";
@@ -24,7 +24,7 @@ async fn taken_over(bed: &Testbed) -> Result<()> {
     let query = ["get", "statefulset", "kubernetes-vault", "-n", "kubernetes-vault", "-o", "jsonpath={.metadata.uid}"];
     let before = bed.kubectl(&query).await?;
     let release = ["kubernetes-vault", "--namespace=kubernetes-vault"];
-    let values = ["--set=replicaCount=3", "--set-string=watchNamespace=~^(default|sample-.*)$"];
+    let values = [ONE_NAMESPACE, BINDING, "--set-string=watchNamespace=~^(default|sample-.*)$"];
     let install = [&["install", ".", "--take-ownership", "--force-conflicts"], &values[..]].concat();
     // The name comes before the chart.
     let install = [&install[..1], &release[..1], &install[1..], &release[1..]].concat();
@@ -43,7 +43,8 @@ async fn interrupted(bed: &Testbed) -> Result<()> {
     bed.kubectl(&["create", "secret", "generic", "kubernetes-vault", NAMESPACE, "--from-literal=token=a"]).await?;
     let secret = ["get", "secret", "kubernetes-vault", NAMESPACE, "-o=json"];
     let before = bed.kubectl(&secret).await?;
-    let install = ["install", "release", ".", NAMESPACE, "--set=watchNamespace=interrupted"];
+    let install =
+        ["install", "release", ".", NAMESPACE, "--set=watchNamespace=interrupted,replicaCount=1", ONE_NAMESPACE];
     done(bed, &install).await?;
 
     // Without nodes, Helm waits until it is killed.
@@ -70,7 +71,7 @@ async fn two_releases(bed: &Testbed) -> Result<()> {
     let install = async |name: &str, namespace: &str, values: &str| {
         let namespace = format!("--namespace={namespace}");
         let values = format!("watchNamespace=one,{values}");
-        helm_in(bed, &["install", name, ".", &namespace, "--create-namespace", "--set", &values]).await
+        helm_in(bed, &["install", name, ".", &namespace, "--create-namespace", ONE_NAMESPACE, "--set", &values]).await
     };
     let first = install("first", "one", &format!("priorityClass.create=true,priorityClassName={CLASS}")).await?;
     ensure!(first.status.success(), "{}", String::from_utf8_lossy(&first.stderr));

@@ -17,8 +17,7 @@ testbed::cases! {
     NoServer: mesh_reaches_vault_despite_an_egress_policy = egress,
 }
 
-const EVERYTHING: &str =
-    "--set=networkPolicy.enabled=true,calls.enabled=true,watcher.enabled=true,watcher.namespaces=a,vault.addr=http://a";
+const EVERYTHING: &str = "--set=networkPolicy.enabled=true,calls.enabled=true,watcher.enabled=true,watcher.namespaces=a,vault.addr=https://a";
 const ISTIO_INBOUND: &str = "traffic.sidecar.istio.io/excludeInboundPorts";
 const MERGE_METRICS: &str = "prometheus.istio.io/merge-metrics";
 const LINKERD_INBOUND: &str = "config.linkerd.io/skip-inbound-ports";
@@ -28,9 +27,10 @@ fn pod_metadata(kind: &str, values: &str) -> Result<Value> {
 }
 
 fn off() -> Result<()> {
-    // The second is an upgrade with --reuse-values.
     for values in ["mesh=", "mesh=null"] {
-        let all = json!(objects(&[EVERYTHING, "--set", values])?).to_string();
+        let mut all = objects(&[EVERYTHING, "--set", values])?;
+        all.retain(|object| object["kind"] != "ValidatingAdmissionPolicy");
+        let all = json!(all).to_string();
         ensure!(!all.contains("istio") && !all.contains("linkerd") && !all.contains("15008"), "{values}");
     }
 

@@ -6,6 +6,7 @@ pub(crate) mod install;
 pub(crate) mod mesh;
 pub(crate) mod monitoring;
 pub(crate) mod objects;
+pub(crate) mod safety;
 pub(crate) mod upgrade;
 pub(crate) mod values;
 
@@ -17,7 +18,9 @@ use serde_json::{Value, json};
 use support::installation::controller::documents;
 
 use crate::helpers::clusters::printed;
-use crate::helpers::helm::{EXTERNAL_CA, MONITORING, PRODUCTION, chart, helm, rendered, stateful_set, template};
+use crate::helpers::helm::{
+    BINDING, EXTERNAL_CA, MONITORING, ONE_NAMESPACE, PRODUCTION, chart, helm, rendered, stateful_set, template,
+};
 
 testbed::cases! {
     NoServer: the_chart_makes_the_printed_objects = same_objects,
@@ -48,23 +51,41 @@ fn same_objects() -> Result<()> {
     let scraper = "--set=serviceMonitor.tlsSecret=kubernetes-vault-scraper";
     let plain: &[&str] = &["monitoring"];
     let secured: &[&str] = &["monitoring", "--tls-secret=kubernetes-vault-scraper"];
+    let simple = "--set=networkPolicy.enabled=false,config.vault.tls.required=false,calls.enabled=false";
+    let unspread = "--set-json=topologySpreadConstraints=[]";
+    let class = "--set=priorityClass.create=true";
+    let one = "--set=replicaCount=1";
     for (manifests, namespace, values) in [
-        (vec![&["quick-start"][..]], "kubernetes-vault", vec![trial]),
-        (vec![&["replicated"], plain], "kubernetes-vault", vec![trial, "--set=replicaCount=3", MONITORING]),
-        (vec![&["one-namespace"]], "team-a", vec!["--set=watchNamespace=team-a"]),
-        (vec![&["production"], secured], "kubernetes-vault", vec![teams, PRODUCTION, MONITORING, scraper]),
-        (vec![&["external-ca"]], "kubernetes-vault", vec![teams, EXTERNAL_CA]),
+        (vec![&["quick-start"][..]], "kubernetes-vault", vec![trial, BINDING, simple, unspread, one]),
+        (vec![&["replicated"], plain], "kubernetes-vault", vec![trial, BINDING, simple, unspread, MONITORING]),
+        (
+            vec![&["one-namespace"]],
+            "team-a",
+            vec!["--set=watchNamespace=team-a,rbac.tokenReview=false", simple, unspread, one],
+        ),
+        (
+            vec![&["production"], secured],
+            "kubernetes-vault",
+            vec![teams, BINDING, class, PRODUCTION, MONITORING, scraper],
+        ),
+        (vec![&["external-ca"]], "kubernetes-vault", vec![teams, BINDING, class, EXTERNAL_CA]),
         (
             vec![&["production", "--pki-mount=team/pki", "--token-review", "--watch-namespace=team-b"]],
             "kubernetes-vault",
-            vec![PRODUCTION, "--set=vault.pkiMount=team/pki,rbac.tokenReview=true,watchNamespace=team-b"],
+            vec![PRODUCTION, class, "--set=vault.pkiMount=team/pki,watchNamespace=team-b"],
         ),
-        (vec![&["quick-start", "--calls"]], "kubernetes-vault", vec![trial, "--set=calls.enabled=true"]),
+        (
+            vec![&["quick-start", "--calls"]],
+            "kubernetes-vault",
+            vec![trial, BINDING, simple, unspread, one, "--set=calls.enabled=true"],
+        ),
         (
             vec![&["replicated", "--vault-addr=https://vault.example:8200", "--secret=s", "--watch-namespace=team-b"]],
             "kubernetes-vault",
             vec![
-                "--set=replicaCount=3,watchNamespace=team-b,vault.addr=https://vault.example:8200,vault.existingSecret=s",
+                simple,
+                unspread,
+                "--set=watchNamespace=team-b,vault.addr=https://vault.example:8200,vault.existingSecret=s",
             ],
         ),
     ] {
@@ -78,7 +99,10 @@ fn same_objects() -> Result<()> {
         }
 
         wanted.retain(|name, _| !name.starts_with("Namespace "));
-        let made: BTreeMap<String, Value> = rendered(namespace, &values)?.into_iter().map(comparable).collect();
+        let made = rendered(namespace, &[&[ONE_NAMESPACE], &values[..]].concat())?;
+        let mut made: BTreeMap<String, Value> = made.into_iter().map(comparable).collect();
+        // The user of a profile writes this ConfigMap.
+        made.retain(|name, _| !name.ends_with("-bindings\""));
         ensure!(made.keys().eq(wanted.keys()), "{manifests:?}: {:?} instead of {:?}", made.keys(), wanted.keys());
 
         for (name, object) in &wanted {
@@ -120,7 +144,13 @@ fn comparable(mut object: Value) -> (String, Value) {
 
     if let Some(file) = object.pointer_mut("/data/kubernetes-vault.yml") {
         *file = serde_yaml::from_str(file.as_str().unwrap_or_default()).unwrap_or_default();
+        if file["vault"]["tls"] == json!({"required": false}) {
+            remove(file, "/vault", "tls");
+        }
     }
+
+    let volumes = object.pointer_mut("/spec/template/spec/volumes").and_then(Value::as_array_mut);
+    volumes.into_iter().flatten().for_each(|volume| remove(volume, "/configMap", "optional"));
 
     sort_by_name(&mut object);
     let metadata = &object["metadata"];
@@ -169,10 +199,16 @@ fn bad_values() -> Result<()> {
         (format!("config.raft.secrets={SECRET}"), "set the variable with extraEnv, from a Secret"),
         (format!("extraEnv[0].name=RAFT_SECRET,extraEnv[0].value={SECRET}"), "use valueFrom.secretKeyRef"),
         ("replicaCount=3,config.vault.kubernetesAuth.role=a".to_owned(), "need config.raft.secrets or config.raft.tls"),
-        (format!("{AUTHENTICATED},config.vault.kubernetesAuth.role=a"), "no certificate for pods; set config.raft"),
-        (format!("{AUTHENTICATED},config.vault.tokenFile=/a"), "no certificate for pods; set config.raft"),
+        (
+            format!("{AUTHENTICATED},replicaCount=1,config.vault.kubernetesAuth.role=a"),
+            "no certificate for pods; set config.raft",
+        ),
+        (
+            format!("{AUTHENTICATED},replicaCount=1,config.vault.tokenFile=/a"),
+            "no certificate for pods; set config.raft",
+        ),
         ("config.bindings.enforce=false".to_owned(), "needs bindings: add one"),
-        ("bindingsRequired=true,config.bindings.path=".to_owned(), "turns the bindings off"),
+        ("config.bindings.path=".to_owned(), "turns the bindings off"),
         ("vault.pkiMount=other".to_owned(), "add values/static-token.yaml"),
         ("vault.pkiMount=a/../b".to_owned(), "at '/vault/pkiMount'"),
         ("caConfigMap.labels.a=$HOME".to_owned(), "at '/caConfigMap/labels/a'"),
@@ -216,7 +252,7 @@ fn unchangeable() -> Result<()> {
     ensure!(spec["template"]["metadata"]["labels"] == spec["selector"]["matchLabels"], "{spec}");
 
     // An update of the chart alone restarts no replica, and neither does another number of them.
-    let more = stateful_set(&[arguments[0], "--set=replicaCount=3,commonLabels.a=b"])?;
+    let more = stateful_set(&[arguments[0], "--set=replicaCount=5,commonLabels.a=b"])?;
     ensure!(more["spec"]["template"]["metadata"]["annotations"] == spec["template"]["metadata"]["annotations"]);
     ensure!(more["spec"]["template"]["spec"] == spec["template"]["spec"], "{more}");
 
@@ -257,8 +293,8 @@ fn equal_keys() -> Result<()> {
     let (mut have, mut allowed) = (BTreeSet::new(), BTreeSet::new());
     compare(&values, &schema, &schema, "", &mut have, &mut allowed);
 
-    // Helm sets the first two in a subchart. A template rejects the third with a better message.
-    for only_in_schema in [".global", ".enabled", ".vault.token"] {
+    // Helm sets the first two in a subchart. A template rejects the others with a better message.
+    for only_in_schema in [".global", ".enabled", ".vault.token", ".bindingsRequired", ".injection.labelRemoval"] {
         ensure!(allowed.remove(only_in_schema), "the schema has no {only_in_schema}");
     }
 
@@ -317,7 +353,8 @@ fn compare(
     let reference = schema["$ref"].as_str().and_then(|path| root.pointer(path.trim_start_matches('#')));
     let schema = reference.unwrap_or(schema);
     let (Some(keys), Some(values)) = (schema["properties"].as_object(), values.as_object()) else { return };
-    if values.is_empty() {
+    // The names of bindings are free.
+    if values.is_empty() || path == ".bindings" {
         return;
     }
 

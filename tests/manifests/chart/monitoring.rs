@@ -103,7 +103,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
 
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));
     let values = format!("--set-json=vault.addr={addr},vault.caCert={ca},injection.enabled=false");
-    let all = objects(&["--values=values/recommended.yaml", "--values=values/cert-manager.yaml", &values])?;
+    let all = objects(&["--set=installation.name=kubernetes-vault", "--values=values/cert-manager.yaml", &values])?;
     let mut own: Vec<&Value> =
         all.iter().filter(|object| object["metadata"]["name"] == "kubernetes-vault-scraper").collect();
     let mut take = |kind: &str| -> Result<&Value> {

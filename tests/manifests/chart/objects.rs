@@ -8,7 +8,7 @@ use testbed::Testbed;
 use super::values::{object, objects};
 use super::{SECRET, ensure_refused};
 use crate::helpers::clusters::file;
-use crate::helpers::helm::{done, helm};
+use crate::helpers::helm::{BINDING, ONE_NAMESPACE, done, helm};
 
 testbed::cases! {
     NoServer: annotations_reach_only_their_own_object = annotations,
@@ -72,8 +72,11 @@ async fn extra_objects(bed: &Testbed) -> Result<()> {
         [(json!([first, two, none]), "extra 2 {{ .kept }}"), (json!({"first": first, "removed": null}), "extra")]
     {
         let values = file(bed, "extra.json", &json!({"watchNamespace": "extra", "extraObjects": entries}).to_string())?;
-        done(bed, &["upgrade", "--install", "extra", ".", NAMESPACE, "--create-namespace", "--values", &values])
-            .await?;
+        done(
+            bed,
+            &["upgrade", "--install", "extra", ".", NAMESPACE, "--create-namespace", ONE_NAMESPACE, "-f", &values],
+        )
+        .await?;
         let data = bed.kubectl(&found).await?;
         ensure!(data == expected, "{entries}: {data}");
     }
@@ -112,7 +115,7 @@ async fn network_rules(bed: &Testbed) -> Result<()> {
     let team = json!({"matchLabels": {"kubernetes.io/metadata.name": "team-a"}});
     for (watch, namespaces) in [("--set=watchNamespace=team-a", team), ("--set=watchNamespace=~^team-", json!({}))] {
         // As an upgrade, so that the pod of `helm test` is among them.
-        let all = objects(&[&values, ingress, watch, "--is-upgrade"])?;
+        let all = objects(&[&values, ingress, watch, BINDING, "--is-upgrade"])?;
         let policies: Vec<&Value> = all.iter().filter(|object| object["kind"] == "NetworkPolicy").collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": policies}).to_string();
         let list =
@@ -121,7 +124,7 @@ async fn network_rules(bed: &Testbed) -> Result<()> {
 
         let rules = |direction: &str| policies.iter().find_map(|policy| policy["spec"][direction].as_array());
         let ingress = rules("ingress").context("no ingress rules")?;
-        ensure!(ingress.len() == 3 && ingress[2] == json!({"ports": [{"port": 8080}]}), "{ingress:?}");
+        ensure!(ingress.len() == 4 && ingress[3] == json!({"ports": [{"port": 8080}]}), "{ingress:?}");
         let (own, extra) = rules("egress").context("no egress rules")?.split_at(3);
         ensure!(json!(extra) == given["networkPolicy"]["extraEgress"], "{extra:?}");
         ensure!(own[0] == json!({"ports": ingress[0]["ports"], "to": ingress[0]["from"]}), "to replicas: {}", own[0]);
@@ -135,6 +138,6 @@ async fn network_rules(bed: &Testbed) -> Result<()> {
         let selected = policies.iter().find_map(|policy| policy.pointer("/spec/podSelector/matchExpressions/0/values"));
         ensure!(selected == Some(&json!([name("StatefulSet"), name("Pod")])), "{selected:?}");
     }
-    ensure_refused(&[ingress], "set networkPolicy.enabled=true")?;
+    ensure_refused(&[ingress, "--set=networkPolicy.enabled=false"], "set networkPolicy.enabled=true")?;
     ensure_refused(&[&values, "--set=networkPolicy.extraEgress[0].from=a"], "invalid propertyName 'from'")
 }

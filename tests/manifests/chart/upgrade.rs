@@ -1,12 +1,14 @@
-//! An installation of the last release's chart upgrades to today's and rolls back.
+//! Each Helm command of the last release's manual gives the same installation or a safer one, or fails with its step.
 //!
 //! Only the API server takes part: it refuses changes of immutable fields.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use support::paths::repository;
 use testbed::Testbed;
 
-use crate::helpers::helm::done;
-use crate::helpers::upgrades::{ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::helpers::helm::{done, helm_in};
+use crate::helpers::upgrades::{Objects, ensure_rolled_back, ensure_upgraded, objects, released};
 
 testbed::cases! {
     #[gate] ApiServer: the_released_chart_upgrades_and_rolls_back = there_and_back,
@@ -14,32 +16,88 @@ testbed::cases! {
 
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
                      poddisruptionbudget,clusterrole,clusterrolebinding,priorityclass";
+const NAMESPACE: &str = "--namespace=released";
+const INSTANCE: &str = "--selector=app.kubernetes.io/instance=released";
+/// Other cases leave a PriorityClass with the usual name in the shared control plane.
+const OWN: &str = "--set=persistence.enabled=true,priorityClassName=released,priorityClass.create=true";
+const NAME: &str = "--set=installation.name=kubernetes-vault";
 
 async fn there_and_back(bed: &Testbed) -> Result<()> {
-    const NAMESPACE: &str = "--namespace=released";
-
     let Some(released) = released()? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
-    let selection = [KINDS, NAMESPACE, "--selector=app.kubernetes.io/instance=released"];
 
-    // Other cases leave a PriorityClass with the usual name in the shared control plane.
-    let own = "--set=watchNamespace=released,persistence.enabled=true,priorityClassName=released";
-    for profile in ["values/static-token-trial.yaml", "values/static-token.yaml"] {
-        let (old_values, new_values) = (format!("--values={old}/{profile}"), format!("--values={profile}"));
-        done(bed, &["install", "released", &old, NAMESPACE, "--create-namespace", &old_values, own]).await?;
+    let of_script = format!("--values={}", repository().join("tests/fixtures/released/scripts/values.yaml").display());
+    let of_script = [&of_script, "--set=watcher.namespaces=released"];
+    let of_terraform = ["--set=watchNamespace=released,vault.addr=https://vault"];
+    let with_binding = [of_script[0], of_script[1], "--set=bindings.a.approles={a},bindings.a.namespaces={a}"];
+    let without_default = [&with_binding[..], &["--set=bindings.namespaces=null"]].concat();
 
-        let before = objects(bed, &selection).await?;
-        for values in ["--reuse-values", &new_values] {
-            done(bed, &["upgrade", "released", ".", NAMESPACE, values, own]).await?;
-            ensure_upgraded(&before, &objects(bed, &selection).await?).context(format!("{profile} {values}"))?;
+    for (files, values) in [
+        (&["static-token-trial"][..], &[][..]),
+        (&["static-token", "team-bindings"], &[]),
+        (&["recommended"], &of_script),
+        (&["recommended"], &of_terraform),
+        (&["recommended"], &without_default),
+    ] {
+        let in_chart = |chart: &str| files.iter().map(|file| format!("--values={chart}/values/{file}.yaml")).collect();
+        let with = async |command: &[&str], files: Vec<String>| {
+            let files: Vec<&str> = files.iter().map(String::as_str).collect();
+            helm_in(bed, &[command, &[NAMESPACE, OWN], &files, values].concat()).await
+        };
+
+        let installed = with(&["install", "released", &old, "--create-namespace"], in_chart(&old)).await?;
+        ensure!(installed.status.success(), "{files:?}: {}", String::from_utf8_lossy(&installed.stderr));
+        let before = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
+
+        let upgrade = ["upgrade", "released", ".", "--values=image.yaml"];
+        let mut refused = vec![
+            (with(&[&upgrade[..], &["--reuse-values"]].concat(), Vec::new()).await?, "pass your values file"),
+            (with(&[&upgrade[..], &["--reset-then-reuse-values"]].concat(), Vec::new()).await?, "delete that line"),
+        ];
+        let upgraded = if files == ["recommended"] {
+            refused.push((with(&upgrade, in_chart(".")).await?, "no such file"));
+            refused.push((with(&upgrade, Vec::new()).await?, "installation:\n  name: \"kubernetes-vault\""));
+            with(&[&upgrade[..], &[NAME]].concat(), Vec::new()).await?
+        } else {
+            with(&upgrade, in_chart(".")).await?
+        };
+
+        for (output, words) in refused {
+            let error = String::from_utf8(output.stderr)?;
+            ensure!(!output.status.success() && error.contains(words), "{files:?} {values:?}: no {words:?} in {error}");
         }
+        ensure!(upgraded.status.success(), "{files:?} {values:?}: {}", String::from_utf8_lossy(&upgraded.stderr));
+
+        let after = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
+        ensure_upgraded(&before, &after).context(format!("{files:?} {values:?}"))?;
+        ensure_same_installation(&before, &after).context(format!("{files:?} {values:?}"))?;
 
         done(bed, &["rollback", "released", "1", NAMESPACE]).await?;
-        ensure_rolled_back(&before, &objects(bed, &selection).await?).context(profile)?;
+        ensure_rolled_back(&before, &objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?)?;
 
         done(bed, &["uninstall", "released", NAMESPACE]).await?;
+        bed.kubectl(&["delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", INSTANCE]).await?;
     }
 
     // The namespace stays, because the next case could not use it while it is being deleted.
+    Ok(())
+}
+
+/// The configuration, the permissions and the replicas are the same.
+fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
+    let view = |object: &Value| -> Result<Value> {
+        let mut file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
+        if let Some(vault) = file["vault"].as_object_mut() {
+            vault.retain(|key, value| key != "tls" || value["required"] != false);
+        }
+
+        let pod = &object["spec"]["template"]["spec"];
+        let parts = [&file, &object["rules"], &object["spec"]["replicas"], &pod["volumes"], &pod["affinity"]];
+        Ok(parts.into_iter().cloned().collect())
+    };
+
+    for (name, old) in before {
+        ensure!(view(old)? == view(&after[name])?, "{name} had {}\n\nand has {}", view(old)?, view(&after[name])?);
+    }
     Ok(())
 }

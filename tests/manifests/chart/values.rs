@@ -109,9 +109,8 @@ fn store() -> Result<()> {
     let logins =
         "--set=injection.enabled=true,injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a";
 
-    // `--reuse-values` from an earlier release lacks the value, as with null.
     for (store, policies) in [("teams/kv-2.0/", 2), ("system", 2), ("", 0), ("null", 0)] {
-        let objects = objects(&[logins, &format!("--set=injection.store={store}")])?;
+        let objects = objects(&[logins, &format!("--set=installation.store={store}")])?;
         let variables = objects.iter().filter_map(|object| object["spec"]["variables"].as_array()).flatten();
         let lists = variables.filter(|one| one["name"] == "env").filter_map(|one| one["expression"].as_str());
         let found: Vec<&str> = lists.filter(|list| list.contains("SECRET_STORE")).collect();
@@ -120,10 +119,10 @@ fn store() -> Result<()> {
     }
 
     for store in ["/a", "a//b", "$(POD_NAME)", "~", "a\n"] {
-        ensure_refused(&[logins, &format!("--set=injection.store={store}")], "at '/injection/store'")?;
+        ensure_refused(&[logins, &format!("--set=installation.store={store}")], "at '/installation/store'")?;
     }
     for store in ["a/..", "./a", "sys", "auth/token"] {
-        ensure_refused(&[logins, &format!("--set=injection.store={store}")], "injection.store must be")?;
+        ensure_refused(&[logins, &format!("--set=installation.store={store}")], "installation.store must be")?;
     }
     Ok(())
 }

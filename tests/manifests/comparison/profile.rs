@@ -58,7 +58,8 @@ impl Profile {
 
     /// Returns options for Helm. The variable `chart` names the chart.
     pub(super) fn values(self) -> String {
-        let readme = r#"--values "$chart/values/recommended.yaml" --values "$chart/values/trial.yaml""#;
+        let readme = r#"$(ls "$chart/values/recommended.yaml" 2> /dev/null | sed 's/^/--values=/' | grep . ||
+            echo --set=installation.name=kubernetes-vault) --values "$chart/values/trial.yaml""#;
         let jwt = "--set serviceAccountLogin.mount=kubernetes-vault-jwt \
                    --set serviceAccountLogin.audience=kubernetes-vault-applications";
 

@@ -23,7 +23,7 @@ testbed::cases! {
 const PEER_ROLE: &str = "kubernetes-vault-pki/roles/kubernetes-vault-peer";
 const SET_UP: &str = "chart=charts/kubernetes-vault && sh $chart/vault/install.sh --apply";
 const INSTALL: &str = "helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace \
-                       --values $chart/values/recommended.yaml --values $chart/values/trial.yaml --set replicaCount=1";
+                       --set=installation.name=kubernetes-vault --values $chart/values/trial.yaml --set replicaCount=1";
 const ROLLOUT: &str = "kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault";
 const SEALED: &str = "HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\ncontent-length: 30\r\n\
                       connection: close\r\n\r\n{\"errors\":[\"Vault is sealed\"]}";

@@ -22,7 +22,7 @@ async fn exactly(bed: &Testbed) -> Result<()> {
         bed.kubectl(&["apply", "--server-side", "-f", &file(bed, "namespace.json", &made)?]).await?;
     }
 
-    let plain = ["production", "--namespace=plain", "--watch-namespace=team-b", "--token-review"];
+    let plain = ["production", "--namespace=plain", "--watch-namespace=team-b"];
     for (arguments, own, watched) in [
         (&["one-namespace"][..], "team-a", Some("team-a")),
         (&plain[..], "plain", Some("team-b")),
@@ -36,7 +36,7 @@ async fn exactly(bed: &Testbed) -> Result<()> {
             let usual = listed(bed, own, "default", namespace).await?;
             let found: BTreeSet<Permission> = found.difference(&usual).cloned().collect();
             let mut wanted = wanted(own, watched, namespace);
-            if arguments.contains(&"--token-review") {
+            if arguments != ["one-namespace"] {
                 wanted.insert(("tokenreviews.authentication.k8s.io".to_owned(), String::new(), "create".to_owned()));
             }
 

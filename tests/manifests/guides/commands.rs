@@ -122,7 +122,8 @@ async fn trial(bed: &Testbed) -> Result<()> {
     ensure!(printed.contains(READ), "the sample has read no secret:\n{printed}");
 
     pods::run(bed, &shell).await?;
-    let replicas = replaced(steps("README.md", "replicas")?, "recommended.yaml", "static-token-trial.yaml")?;
+    let replicas =
+        replaced(steps("README.md", "replicas")?, "--wait", "--wait -f $CHART/values/static-token-trial.yaml")?;
     let printed = shell.all(&replicas).await?;
     ensure!(printed.contains("kubernetes-vault-2"), "status does not show three replicas:\n{printed}");
 
@@ -184,7 +185,9 @@ async fn ended(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let secret = "kubectl -n kubernetes-vault create secret generic kubernetes-vault \
                   --from-literal=addr=\"$VAULT_ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
-    let apply = ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, "kubectl apply -k deploy/quick-start"];
+    let bindings = "kubectl -n kubernetes-vault create configmap kubernetes-vault-quick-start-bindings --from-file=examples/bindings.yaml";
+    let apply =
+        ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, bindings, "kubectl apply -k deploy/quick-start"];
     shell.all(&apply.map(str::to_owned)).await?;
 
     let pods: Api<Pod> = Api::namespaced(bed.client(), "kubernetes-vault");

@@ -42,8 +42,7 @@ fn quoted(text: &str) -> impl Iterator<Item = String> {
 fn one_chart() -> Result<()> {
     let install = all_steps("docs/install.md")?;
     let the_command = install.iter().find(|command| command.starts_with("helm upgrade")).context("no Helm command")?;
-    let has_files = ["/image.yaml", "/recommended.yaml", " values.yaml"].iter().all(|file| the_command.contains(file));
-    ensure!(has_files && !the_command.contains("charts/"), "{the_command}");
+    ensure!(the_command.matches("--values").count() == 1 && !the_command.contains("charts/"), "{the_command}");
 
     let mut names = vec!["README.md".to_owned()];
     for entry in std::fs::read_dir(repository().join("docs"))? {
@@ -57,7 +56,7 @@ fn one_chart() -> Result<()> {
                 continue;
             }
 
-            let has_own_profile = command.contains("/static-token") && command.contains("/image.yaml");
+            let has_own_profile = command.contains("/static-token");
             let is_trial_on_kind = command.contains("/no-controller.yaml") && name == "docs/try-on-kind.md";
             ensure!(has_own_profile || is_trial_on_kind, "{name} has another command than docs/install.md: {command}");
             ensure!(!command.contains("reuse-values") && !command.contains("charts/"), "{name}: {command}");

@@ -50,9 +50,13 @@ async fn remove(bed: &Testbed, markers: &[&str]) -> Result<()> {
     uninstall(bed, &shell, &other_steps(markers)?).await
 }
 
-/// The commands of another page, with this installation's files in place of the recommended one.
+/// The commands of another page, with this installation's files before the user's.
 fn with_static_token(page: &str, marker: &str) -> Result<Vec<String>> {
-    replaced(steps(page, marker)?, "recommended.yaml", "static-token.yaml --values $CHART/values/team-bindings.yaml")
+    replaced(
+        steps(page, marker)?,
+        "--wait",
+        "--wait -f $CHART/values/static-token.yaml -f $CHART/values/team-bindings.yaml",
+    )
 }
 
 async fn helm(bed: &Testbed) -> Result<()> {

@@ -11,6 +11,11 @@ use testbed::Testbed;
 
 pub(crate) const PRODUCTION: &str = "--values=values/static-token.yaml";
 pub(crate) const EXTERNAL_CA: &str = "--values=values/static-token-external-ca.yaml";
+/// The policy for pods would stay after `helm uninstall`, and all releases would share the PriorityClass.
+pub(crate) const ONE_NAMESPACE: &str =
+    "--set=injection.enabled=false,injection.validation.enabled=false,priorityClass.create=false";
+/// A pattern of namespaces needs one.
+pub(crate) const BINDING: &str = "--set=bindings.all.approles={*},bindings.all.namespaces={*}";
 pub(crate) const MONITORING: &str =
     "--set=serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 

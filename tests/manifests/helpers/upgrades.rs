@@ -48,7 +48,7 @@ pub(crate) async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects
     Ok(found)
 }
 
-/// No object was replaced or removed, and the same bindings apply.
+/// No object was replaced or removed, and any bindings stay as they are.
 pub(crate) fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
     let bindings = |object: &Value| -> Result<Value> {
         let file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
@@ -58,7 +58,8 @@ pub(crate) fn ensure_upgraded(before: &Objects, after: &Objects) -> Result<()> {
     for (name, old) in before {
         let new = after.get(name).with_context(|| format!("{name} was removed"))?;
         ensure!(new["metadata"]["uid"] == old["metadata"]["uid"], "{name} was replaced");
-        ensure!(bindings(new)? == bindings(old)?, "the bindings of {name} have changed: {new}");
+        let had_none = bindings(old)? == json!([null, null]);
+        ensure!(had_none || bindings(new)? == bindings(old)?, "the bindings of {name} have changed: {new}");
     }
 
     ensure!(before != after, "the upgrade has changed nothing");

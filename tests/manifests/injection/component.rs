@@ -128,7 +128,7 @@ async fn same_pods(bed: &Testbed) -> Result<()> {
     // Otherwise the policy would complete them.
     let has_init = |one: &Value| one["spec"]["template"]["spec"]["initContainers"][0]["name"] == "vault-init";
     ensure!(built.len() == workloads.len() && built.iter().all(has_init), "{built:?}");
-    let release = Release::install(bed, NAMESPACE, &[]).await?;
+    let release = Release::install(bed, NAMESPACE, &["--set=calls.enabled=false"]).await?;
     let compared = async {
         for (workload, built) in workloads.iter().zip(&built) {
             let mut expected = admitted(&release, workload).await?;
@@ -203,7 +203,18 @@ async fn kinds(bed: &Testbed) -> Result<()> {
 }
 
 async fn refusals(bed: &Testbed) -> Result<()> {
+    let with = |list: &str, value: &str| {
+        let mut spec = bare();
+        spec[list] = json!([{"name": "own", "env": [{"name": "A", "value": value}]}]);
+        spec
+    };
+    for (options, value) in [(json!({}), "vault:8200/ui#a"), (json!({"literal-env": "true"}), "vault:secret/a#k")] {
+        build(bed, "a", &[workload("batch/v1", "Job", "a", &template(&options, &with("containers", value)))]).await?;
+    }
+
     for (template, words) in [
+        (template(&json!({}), &with("containers", "vault:secret/a#k")), "a variable has a reference"),
+        (template(&json!({}), &with("initContainers", "a://b:${vault:~/a#k}@c")), "a variable has a reference"),
         (json!({"spec": bare()}), "a pod template lacks the label"),
         (template(&json!({"containers": "app"}), &bare()), "does not support vault-containers"),
         (template(&json!({"run-as-user": "1"}), &bare()), "does not support vault-run-as-user"),

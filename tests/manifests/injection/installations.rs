@@ -10,12 +10,10 @@ use crate::helpers::clusters::file;
 /// Syntax of CEL, YAML and Helm's templates, and characters that need an escape.
 const TEXT: &str = "\"'] + ['\\ \\n {{ .Values }} #: <&>\n\t\u{7f}\u{85}\u{2028}é😀";
 
-/// Also without the validating policy.
 pub(super) async fn settings(bed: &Testbed) -> Result<()> {
     let proxy =
         json!({"name": "HTTPS_PROXY", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b", "optional": true}}});
     let values = json!({"global": {"imageRegistry": "mirror.example"}, "fullnameOverride": "other", "injection": {
-        "validation": {"enabled": false},
         "image": {"repository": "registry.example/init", "tag": "1", "pullPolicy": "Always"},
         "imagePullSecrets": [{"name": "both"}, {"name": "ours"}],
         "roleIdConfigMap": "123",
@@ -26,7 +24,7 @@ pub(super) async fn settings(bed: &Testbed) -> Result<()> {
 
     // The second branch is text of the pattern. As CEL, it would match every namespace.
     let watched = r#"--set-literal=watchNamespace=~^SETTINGS-\w+|x("\) \|\| true \|\| \(")"#;
-    let release = Release::apply(bed, "settings", &["--values", &values, watched]).await?;
+    let release = Release::apply(bed, "settings", &["--values", &values, watched, "--set=calls.enabled=false"]).await?;
     let result = with_settings(&release, &proxy).await;
     result.and(release.remove().await)
 }
@@ -53,11 +51,12 @@ async fn with_settings(release: &Release<'_>, proxy: &Value) -> Result<()> {
     ensure!(identity[0]["serviceAccountToken"]["audience"] == "kubernetes-vault://settings/other", "{identity}");
     ensure!(identity[1]["configMap"]["name"] == "other-ca", "{identity}");
 
-    release.refuses(&pod(&[], with_env(&[("A", "vault:secret/x")])), &["is not a valid reference: write"]).await?;
+    release
+        .wait_for_refusal(&pod(&[], with_env(&[("A", "vault:secret/x")])), "is not a valid reference: write")
+        .await?;
     let elsewhere = Release { namespace: "settings".to_owned(), ..*release };
     super::create_namespace(release.bed, &elsewhere.namespace).await?;
-    ensure!(elsewhere.accepted(&pod(&[], json!({}))).await?["spec"]["initContainers"].is_null());
-    Ok(())
+    elsewhere.refuses(&pod(&[], json!({})), &["does not watch"]).await
 }
 
 pub(super) async fn two(bed: &Testbed) -> Result<()> {
@@ -92,7 +91,7 @@ pub(super) async fn reinstalled(bed: &Testbed) -> Result<()> {
         release.wait_for_refusal(&labelled, not_active).await?;
 
         // As on a cluster before 1.36, with the Kustomize component.
-        Release::apply(bed, "again", &["--set=injection.enabled=false,injection.validation.enabled=true"]).await?;
+        Release::apply(bed, "again", &["--set=injection.enabled=false"]).await?;
         release.refuses(&labelled, &[not_active]).await?;
         let own = json!({"initContainers": [container("install", &[])]});
         release.accepted(&pod(&[("approle", "a"), ("init-container", "install")], own)).await?;

@@ -1,12 +1,13 @@
-//! The policy that reports an update which removes our label from a workload.
+//! The policy that refuses an update which removes our label from a workload.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::{PREFIX, Release, create_namespace, from_secret, pod, with_env, with_release};
+use super::{PREFIX, create_namespace, from_secret, pod, with_env, with_release};
 use crate::helpers::LIMIT;
 
+/// This rule also holds beside bank-vaults without annotations.
 const ONLY_THIS_POLICY: &str = "--set=injection.missingLabel=ignore";
 const IGNORE: (&str, &str) = ("unresolved-references", "ignore");
 const RESOLVE: (&str, &str) = ("resolve", "configmap/other, Secret/db");
@@ -19,18 +20,15 @@ pub(super) async fn guarded(bed: &Testbed) -> Result<()> {
             let has_it = async || Ok(removal(&release.namespace, "Deployment").await?.starts_with(start).then_some(()));
             poll_until(start, LIMIT, has_it).await
         };
-        wait_for("warned").await?;
+        wait_for("refused").await?;
 
         for kind in ["StatefulSet", "DaemonSet", "CronJob"] {
             let result = removal(&release.namespace, kind).await?;
-            ensure!(result.contains(&format!("first give the {kind} the annotation")), "{result}");
+            ensure!(result.contains(&format!("give the {kind} the annotation")), "{result}");
         }
 
         create_namespace(bed, "unwatched").await?;
         ensure!(removal("unwatched", "Deployment").await? == "passed");
-
-        Release::apply(bed, "removal", &[ONLY_THIS_POLICY, "--set=injection.labelRemoval=refuse"]).await?;
-        wait_for("refused").await?;
 
         for (old, new, words) in updates(&labelled) {
             let result = update(bed, &release.namespace, "Deployment", &old, &new).await?;
@@ -51,6 +49,9 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     let mut with_role = unlabelled(labelled);
     with_role["metadata"]["labels"][format!("{PREFIX}role")] = json!("a");
 
+    let mut of_bank_vaults = unlabelled(labelled);
+    of_bank_vaults["metadata"]["annotations"]["vault.security.banzaicloud.io/vault-role"] = json!("a");
+
     let ignoring = pod(&[IGNORE], labelled["spec"].clone());
     let mut on_purpose = unlabelled(labelled);
     on_purpose["workloadAnnotations"] = ignoring["metadata"]["annotations"].clone();
@@ -64,12 +65,12 @@ fn updates(labelled: &Value) -> Vec<(Value, Value, &'static str)> {
     huge["containers"][0]["env"] = (0..200).map(|number| from_secret(&format!("A{number}"), "db")).collect();
 
     let mut all = vec![
-        (labelled.clone(), with_role.clone(), "passed"),
-        (with_role, unlabelled(labelled), "still has references"),
+        (labelled.clone(), with_role, "that login is off"),
         (unlabelled(labelled), unlabelled(labelled), "passed"),
+        (labelled.clone(), of_bank_vaults, "passed"),
         (labelled.clone(), plain(&with_env(&[("A", "vault:8200/ui"), ("B", "$${vault:a/b#k}")])), "passed"),
-        (labelled.clone(), plain(&with_env(&[("A", "a${vault:a/b#k}")])), "still has references"),
-        (labelled.clone(), unlabelled(&pod(&[("secret-files", "a=a/b#k")], json!({}))), "still has references"),
+        (labelled.clone(), plain(&with_env(&[("A", "a${vault:a/b#k}")])), "has a vault: reference"),
+        (labelled.clone(), unlabelled(&pod(&[("secret-files", "a=a/b#k")], json!({}))), "has annotations of"),
         (labelled.clone(), on_purpose, "passed"),
         (before_undo, unlabelled(labelled), "passed"),
         (labelled.clone(), unlabelled(&pod(&[("literal-env", "true")], labelled["spec"].clone())), "passed"),

@@ -1,4 +1,4 @@
-//! The policy that warns of a pod or workload which needs our label, and lacks it.
+//! A workload that needs our label and lacks it is refused, and such a pod gets a warning.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -7,20 +7,20 @@ use testbed::{Testbed, poll_until};
 use super::label_removal::{outcome, unlabelled, workload};
 use super::{PREFIX, container, create_namespace, pod, with_env, with_release};
 use crate::helpers::LIMIT;
-use crate::helpers::helm::rendered;
 
 const REFERENCE: &str = "vault:secret/shop/web#password";
 const HAS_REFERENCE: &str = "has a vault: reference in a variable";
 
-pub(super) async fn warned(bed: &Testbed) -> Result<()> {
+pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     with_release(bed, "missing", &[], async |release| {
         let forgotten = plain(&[], REFERENCE);
-        let is_active = async || Ok((create(bed, &release.namespace, &forgotten).await? != "passed").then_some(()));
-        poll_until("the warning", LIMIT, is_active).await?;
+        wait_for(bed, &release.namespace, &forgotten, "warned").await?;
+        wait_for(bed, &release.namespace, &workload("Deployment", &forgotten), "refused").await?;
 
         for (object, words) in objects() {
             let result = create(bed, &release.namespace, &object).await?;
-            ensure!(result.contains(words) && !result.starts_with("refused"), "{object}: {result}");
+            let is_refused = words != "passed" && object["kind"] != "Pod";
+            ensure!(result.contains(words) && result.starts_with("refused") == is_refused, "{object}: {result}");
             ensure!(!result.contains(REFERENCE), "a warning repeats a value: {result}");
         }
 
@@ -31,22 +31,12 @@ pub(super) async fn warned(bed: &Testbed) -> Result<()> {
     .await
 }
 
-pub(super) fn rendering() -> Result<()> {
-    for (values, has_policy, has_events) in [
-        ("injection.enabled=false", false, true),
-        ("injection.validation.enabled=true", true, true),
-        ("injection.validation.enabled=true,injection.missingLabel=ignore", false, false),
-    ] {
-        let all = json!(rendered("vault", &["--set=watchNamespace=shop", "--set", values])?).to_string();
-        ensure!(all.contains("vault-kubernetes-vault-missing-label") == has_policy, "{values}");
-        ensure!(all.contains("vault-kubernetes-vault-no-effect") == has_policy, "{values}");
-        ensure!(all.contains("ignoreMissingLabel: true") != has_events, "{values}");
-    }
-
-    Ok(())
+pub(super) async fn wait_for(bed: &Testbed, namespace: &str, object: &Value, words: &str) -> Result<()> {
+    let has_words = async || Ok(create(bed, namespace, object).await?.contains(words).then_some(()));
+    poll_until(&format!("{words:?} for {object}"), LIMIT, has_words).await
 }
 
-fn plain(options: &[(&str, &str)], value: &str) -> Value {
+pub(super) fn plain(options: &[(&str, &str)], value: &str) -> Value {
     unlabelled(&pod(options, with_env(&[("A", value)])))
 }
 
@@ -65,7 +55,21 @@ fn objects() -> Vec<(Value, &'static str)> {
 
     // The search in this value exceeds the policy's budget.
     let huge = plain(&[], &"vault:".repeat(200_000));
+    let mut of_pipeline = job.clone();
+    of_pipeline["spec"]["template"]["spec"] = with_env(&[("MESSAGE", "Use ${vault:a/b#k} for the login")]);
+    of_pipeline["spec"]["template"]["spec"]["restartPolicy"] = json!("Never");
+
+    let mut of_bank_vaults = forgotten.clone();
+    of_bank_vaults["metadata"]["annotations"]["vault.security.banzaicloud.io/vault-role"] = json!("a");
+    let mut of_vault = plain(&[], "vault:1.19");
+    of_vault["spec"]["containers"][0]["image"] = json!("vault:1.19");
+    of_vault["metadata"]["labels"]["app.kubernetes.io/name"] = json!("vault");
+
     let mut all = vec![
+        (of_pipeline, "passed"),
+        (workload("Deployment", &of_bank_vaults), "passed"),
+        (workload("Deployment", &of_vault), "passed"),
+        (workload("Deployment", &plain(&[], "vault:~/shop/web#password")), HAS_REFERENCE),
         (job, HAS_REFERENCE),
         (huge, "passed"),
         (misspelt, "has a misspelt label"),
@@ -81,7 +85,8 @@ fn objects() -> Vec<(Value, &'static str)> {
     all.extend(kinds.map(|kind| (workload(kind, &forgotten), HAS_REFERENCE)));
 
     let texts = ["vault:8200/ui#a", "vault: fix auth/jwt (#412)", "$${vault:a/b#k}", "https://vault:8200/ui#a"];
-    all.extend(texts.map(|text| (plain(&[], text), "passed")));
+    let of_others = ["vault://secret/app#a", "${vault:secret/a:key}#", "vault:a/b#k is wrong"];
+    all.extend(texts.into_iter().chain(of_others).map(|text| (workload("Deployment", &plain(&[], text)), "passed")));
 
     let exemptions = [("unresolved-references", "ignore"), ("literal-env", "true"), ("init-container", "install")];
     all.extend(exemptions.map(|option| (plain(&[option], REFERENCE), "passed")));

@@ -7,11 +7,13 @@ mod charts;
 pub(crate) mod component;
 mod environment;
 mod golden;
+mod helm_objects;
 mod installations;
 mod label_removal;
 mod missing_label;
 mod no_effect;
 mod objects;
+mod old_faults;
 mod other_policies;
 mod outside_text;
 mod pods;
@@ -23,6 +25,7 @@ mod restore;
 mod rollouts;
 mod security_context;
 mod service_account;
+mod tools;
 mod upgrade;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -30,7 +33,7 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::helm::done;
+use crate::helpers::helm::{BINDING, done};
 
 testbed::cases! {
     #[newer] ApiServer: injection_gives_the_golden_results = golden::unchanged,
@@ -44,17 +47,19 @@ testbed::cases! {
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
     ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
-    ApiServer: injection_warns_of_a_missing_label = missing_label::warned,
+    ApiServer: injection_refuses_a_missing_label = missing_label::refused,
     #[pages("docs/annotations.md")]
-    #[newer] ApiServer: injection_warns_of_settings_without_effect = no_effect::warned,
-    ApiServer: injection_warns_of_a_login_that_is_off = no_effect::login_is_off,
+    #[newer] ApiServer: injection_refuses_settings_without_effect = no_effect::refused,
+    ApiServer: injection_refuses_a_login_that_is_off = no_effect::login_is_off,
+    #[newer] ApiServer: injection_lets_a_faulty_workload_go_on = old_faults::go_on,
+    #[newer] ApiServer: injection_refuses_an_unmarked_secret_from_helm = helm_objects::refused,
+    #[gate] ApiServer: injection_refuses_each_slip_with_each_tool = tools::refuse_slips,
     ApiServer: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
     ApiServer: injection_gives_no_root_on_openshift = security_context::on_openshift,
     ApiServer: injection_takes_a_security_context = security_context::from_values,
     #[gate] ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
     ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     #[gate] ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,
-    NoServer: injection_warns_only_beside_a_policy = missing_label::rendering,
     #[slow] ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
     #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
@@ -78,7 +83,7 @@ pub(crate) struct Release<'a> {
 }
 
 impl<'a> Release<'a> {
-    /// Installs or upgrades it with `injection.enabled=true`, and waits for both policies.
+    /// Installs or upgrades it, and waits for both policies.
     pub(crate) async fn install(bed: &'a Testbed, name: &'a str, values: &[&str]) -> Result<Self> {
         let release = Self::apply(bed, name, values).await?;
         release.wait_until_injected().await?;
@@ -92,7 +97,7 @@ impl<'a> Release<'a> {
         create_namespace(bed, &namespace).await?;
         let watched = format!("--set-string=watchNamespace=~^{name}-");
         let install = ["upgrade", "--install", name, ".", "--create-namespace", "--namespace", name, &watched];
-        done(bed, &[&install[..], &["--set=injection.enabled=true"], values].concat()).await?;
+        done(bed, &[&install[..], &[BINDING, "--set=priorityClass.create=false"], values].concat()).await?;
         Ok(Self { bed, name, namespace })
     }
 
@@ -102,6 +107,8 @@ impl<'a> Release<'a> {
         let mut deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
             "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template}});
         deployment["spec"]["template"]["metadata"]["labels"]["app"] = json!("web");
+        // The policy for workloads has its own cases.
+        deployment["metadata"]["annotations"] = json!({format!("{PREFIX}unresolved-references"): "ignore"});
 
         let path = format!("/apis/apps/v1/namespaces/{}/deployments?dryRun=All", self.namespace);
         if let Err(message) = post(self.bed, &path, &deployment).await? {

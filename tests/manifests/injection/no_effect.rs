@@ -7,12 +7,11 @@ use domain::label::{ACCOUNT_ROLE_LABEL, ERROR_ANNOTATION, ESCAPED_ANNOTATION, PO
 use serde_json::{Value, json};
 use support::pages::block;
 use support::programs;
-use testbed::{Testbed, poll_until};
+use testbed::Testbed;
 
 use super::label_removal::{outcome, unlabelled, workload};
-use super::missing_label::create;
+use super::missing_label::{create, wait_for};
 use super::{PREFIX, Release, container, create_namespace, pod, post, with_env, with_release};
-use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::done;
 use crate::helpers::pages::is_excerpt;
@@ -29,8 +28,8 @@ const OWN_CONTAINER: &str = "has its own init container";
 
 const NO_CONTROLLER: [&str; 2] = ["--values=values/no-controller.yaml", "--set=vault.addr=https://vault:8200"];
 
-pub(super) async fn warned(bed: &Testbed) -> Result<()> {
-    with_release(bed, "effect", &["--set=calls.enabled=true"], async |release| {
+pub(super) async fn refused(bed: &Testbed) -> Result<()> {
+    with_release(bed, "effect", &["--set=restarts.enabled=true"], async |release| {
         let misplaced = on_workload("annotations", ON_CHANGE, "restart", &with_secret(&[]));
         wait_for(bed, &release.namespace, &misplaced, OUTSIDE).await?;
         is_as_in_the_manual(release, &misplaced).await?;
@@ -39,7 +38,9 @@ pub(super) async fn warned(bed: &Testbed) -> Result<()> {
         let noted = noted_by_lint(bed, &objects)?;
         for ((object, words), is_noted) in objects.iter().zip(noted) {
             let result = create(bed, &release.namespace, object).await?;
-            ensure!(result.contains(words) && !result.starts_with("refused"), "{object}: {result}");
+            let is_ours = object.to_string().contains(PREFIX);
+            let is_refused = *words != PASSED && object["kind"] != "Pod" && is_ours;
+            ensure!(result.contains(words) && result.starts_with("refused") == is_refused, "{object}: {result}");
             ensure!(is_noted == (*words != PASSED), "lint disagrees about {object}");
         }
 
@@ -58,6 +59,7 @@ pub(super) async fn login_is_off(bed: &Testbed) -> Result<()> {
     with_release(bed, "first", &[], async |first| {
         let namespace = &first.namespace;
         for object in [&role, &workload("Deployment", &role)] {
+            wait_for(bed, namespace, object, "refused").await?;
             wait_for(bed, namespace, object, "serviceAccountLogin.enabled=true").await?;
         }
 
@@ -81,14 +83,9 @@ pub(super) async fn login_is_off(bed: &Testbed) -> Result<()> {
     .await
 }
 
-async fn wait_for(bed: &Testbed, namespace: &str, object: &Value, words: &str) -> Result<()> {
-    let has_words = async || Ok(create(bed, namespace, object).await?.contains(words).then_some(()));
-    poll_until(&format!("{words:?} for {object}"), LIMIT, has_words).await
-}
-
 async fn is_as_in_the_manual(release: &Release<'_>, deployment: &Value) -> Result<()> {
     let result = create(release.bed, &release.namespace, deployment).await?;
-    let shown = block("docs/annotations.md", "warning")?.replace("Warning:", "warned:");
+    let shown = block("docs/annotations.md", "refusal")?;
 
     ensure!(is_excerpt(&shown, &result), "{result}");
     Ok(())

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use support::installation::controller::documents;
 
 use crate::helpers::clusters::printed;
-use crate::helpers::helm::{PRODUCTION, rendered, template};
+use crate::helpers::helm::{BINDING, PRODUCTION, rendered, template};
 
 const GROUP: &str = "admissionregistration.k8s.io";
 const ENABLED: &str = "--set=watchNamespace=a,injection.enabled=true";
@@ -16,7 +16,7 @@ fn policies(mut objects: Vec<Value>) -> Vec<Value> {
     for object in &mut objects {
         object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": object["metadata"]["namespace"]});
     }
-    objects.sort_by_key(|object| object["kind"].to_string());
+    objects.sort_by_key(|object| format!("{} {}", object["kind"], object["metadata"]));
     objects
 }
 
@@ -24,8 +24,9 @@ pub(super) fn same_objects() -> Result<()> {
     for (flags, values, count) in [
         (
             &["production", "--injection", "--watch-namespace=~^a\\d\"<"][..],
-            &[PRODUCTION, ENABLED, "--set=injection.apiVersion=v1", "--set-literal=watchNamespace=~^a\\d\"<"][..],
-            4,
+            &[PRODUCTION, BINDING, ENABLED, "--set=injection.apiVersion=v1", "--set-literal=watchNamespace=~^a\\d\"<"]
+                [..],
+            9,
         ),
         (
             &[
@@ -35,23 +36,25 @@ pub(super) fn same_objects() -> Result<()> {
                 "--image=init=a:b",
                 "--watch-namespace=a",
             ],
-            &[ENABLED, "--set=injection.apiVersion=v1beta1,injection.image.repository=a,injection.image.tag=b"],
-            4,
+            &[
+                ENABLED,
+                "--set=injection.apiVersion=v1beta1,injection.image.repository=a,injection.image.tag=b,calls.enabled=false",
+            ],
+            9,
         ),
         (
             &["replicated", "--validation", "--watch-namespace=a"],
-            &["--set=watchNamespace=a,injection.validation.enabled=true"],
-            2,
+            &["--set=watchNamespace=a,injection.enabled=false"],
+            7,
         ),
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
 
-        // Only the chart has the policies for the label and for restored pods.
-        let mut chart = policies(rendered(
-            "vault",
-            &[values, &["--set=injection.labelRemoval=ignore,injection.missingLabel=ignore"]].concat(),
-        )?);
-        chart.retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.contains("-restore")));
+        // Only the chart has the policies for warnings and for restored pods.
+        let mut chart = policies(rendered("vault", values)?);
+        chart.retain(|object| {
+            !["-restore", "-warnings"].iter().any(|part| object["metadata"].to_string().contains(part))
+        });
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
 
         for (command, chart) in command.iter().zip(&chart) {
@@ -79,7 +82,10 @@ pub(super) fn versions() -> Result<()> {
         (&[&beta, "--set=injection.apiVersion=v1"], "this cluster has no MutatingAdmissionPolicy v1."),
         (&["--kube-version=1.35.0"], "injection.apiVersion is missing"),
         (&[&old, "--set=injection.enabled=false,injection.validation.enabled=true"], "needs Kubernetes 1.30"),
-        (&[&both, "--set=config.vault.kubernetesAuth.role=a"], "set config.raft.secrets or config.raft.tls"),
+        (
+            &[&both, "--set=config.vault.kubernetesAuth.role=a,replicaCount=1"],
+            "set config.raft.secrets or config.raft.tls",
+        ),
     ] {
         let error = String::from_utf8(template("a", &[&[ENABLED], arguments].concat())?.stderr)?;
         ensure!(error.contains(words), "{arguments:?}: {error}");
@@ -92,7 +98,7 @@ pub(super) fn versions() -> Result<()> {
 pub(super) fn removed_defaults() -> Result<()> {
     let enabled = [ENABLED, "--set=injection.apiVersion=v1"];
 
-    let empty = "--set=injection.validation=null,injection.imagePullSecrets=null,injection.env=null";
+    let empty = "--set=injection.imagePullSecrets=null,injection.env=null";
     ensure!(policies(rendered("a", &[&enabled[..], &[empty]].concat())?) == policies(rendered("a", &enabled)?));
 
     for (parent, key) in [
@@ -134,7 +140,6 @@ pub(super) fn key_exchange() -> Result<()> {
     let policy = "MutatingAdmissionPolicy";
     ensure!(kinds == ["Deployment", policy, policy, "StatefulSet"], "{kinds:?}");
 
-    // `--reuse-values` from the last release lacks the value.
     ensure!(with_variable("null")?.is_empty() && with_variable("post-quantum")?.is_empty());
     ensure!(with_variable("classic").is_err_and(|error| error.to_string().contains("'classical'")));
     Ok(())
@@ -144,12 +149,12 @@ pub(super) fn refused_values() -> Result<()> {
     const LOGIN: &str = "serviceAccountLogin.enabled=true,injection.apiVersion=v1";
 
     for (values, words) in [
-        ("restarts.enabled=true".to_owned(), "set calls.enabled=true"),
+        ("restarts.enabled=true,calls.enabled=false".to_owned(), "set calls.enabled=true"),
         ("controller.enabled=false".to_owned(), "leaves nothing to install"),
         (LOGIN.to_owned(), "vault.addr is missing"),
         (
-            format!("{LOGIN},vault.addr=http://a,controller.enabled=false,calls.enabled=true"),
-            "calls.enabled needs the controller",
+            format!("{LOGIN},vault.addr=https://a,controller.enabled=false,restarts.enabled=true"),
+            "restarts.enabled needs the controller",
         ),
         (format!("{LOGIN},serviceAccountLogin.audience=kubernetes-vault://a/kubernetes-vault"), "use another one"),
     ] {

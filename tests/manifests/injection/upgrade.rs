@@ -7,14 +7,14 @@ use testbed::{Testbed, poll_until};
 
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
-use crate::helpers::helm::done;
+use crate::helpers::helm::{BINDING, done};
 use crate::helpers::upgrades::{ensure_rolled_back, ensure_upgraded, objects, released};
 
 const NAME: &str = "upgraded";
 const NAMESPACE: &str = "--namespace=upgraded";
 /// Both labels, and the guard of restarts.
 const VALUES: &str = "--set=watchNamespace=~^upgraded-,vault.addr=https://vault.example,injection.enabled=true,\
-                      serviceAccountLogin.enabled=true,calls.enabled=true,restarts.enabled=true";
+                      serviceAccountLogin.enabled=true,calls.enabled=true,restarts.enabled=true,priorityClass.create=false";
 const POLICIES: [&str; 2] = [
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding",
     "--selector=app.kubernetes.io/instance=upgraded",
@@ -26,7 +26,7 @@ pub(super) async fn policies(bed: &Testbed) -> Result<()> {
 
     let release = Release { bed, name: NAME, namespace: format!("{NAME}-pods") };
     create_namespace(bed, &release.namespace).await?;
-    done(bed, &["install", NAME, &chart, NAMESPACE, "--create-namespace", VALUES]).await?;
+    done(bed, &["install", NAME, &chart, NAMESPACE, "--create-namespace", VALUES, BINDING]).await?;
 
     let result = there_and_back(&release, releases::last().version).await;
     result.and(release.remove().await)
@@ -37,9 +37,11 @@ async fn there_and_back(release: &Release<'_>, tag: &str) -> Result<()> {
     create_pods(release, "before", tag).await?;
     let before = objects(bed, &POLICIES).await?;
 
-    done(bed, &["upgrade", NAME, ".", NAMESPACE, "--reuse-values"]).await?;
+    done(bed, &["upgrade", NAME, ".", NAMESPACE, VALUES, BINDING]).await?;
     create_pods(release, "upgraded", env!("CARGO_PKG_VERSION")).await?;
-    ensure_upgraded(&before, &objects(bed, &POLICIES).await?)?;
+    let mut kept = before.clone();
+    kept.retain(|name, _| !["-label-removal", "-missing-label", "-no-effect"].iter().any(|part| name.contains(part)));
+    ensure_upgraded(&kept, &objects(bed, &POLICIES).await?)?;
     update_pods(release, "upgraded").await?;
 
     done(bed, &["rollback", NAME, "1", NAMESPACE]).await?;

@@ -7,7 +7,7 @@ use testbed::{Testbed, poll_until};
 use super::workload;
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
-use crate::helpers::helm::done;
+use crate::helpers::helm::{BINDING, ONE_NAMESPACE, done};
 
 const TIMESTAMP: &str = "kubectl.kubernetes.io/restartedAt";
 const TIME: &str = "2030-01-02T03:04:05.678Z";
@@ -35,8 +35,12 @@ pub(super) async fn holds_for_rollouts(bed: &Testbed) -> Result<()> {
 }
 
 async fn with_release(bed: &Testbed, option: &str, case: impl Future<Output = Result<()>>) -> Result<()> {
-    let values = "--set=watchNamespace=~^guard$,calls.enabled=true,restarts.enabled=true";
-    done(bed, &["install", "guard", ".", "--namespace=guard", "--create-namespace", values, option]).await?;
+    let values = "--set=watchNamespace=~^guard$,restarts.enabled=true";
+    done(
+        bed,
+        &["install", "guard", ".", "--namespace=guard", "--create-namespace", values, option, BINDING, ONE_NAMESPACE],
+    )
+    .await?;
     case.await.and(done(bed, &["uninstall", "guard", "--namespace=guard"]).await.map(drop))
 }
 

@@ -50,7 +50,7 @@ pub(crate) async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&She
 
 const INSTALL: &str = r#"chart=charts/kubernetes-vault &&
     sh $chart/vault/install.sh --apply --service-account-login &&
-    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --values $chart/values/recommended.yaml \
+    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --set=installation.name=kubernetes-vault \
       --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" --set restarts.enabled=true,restarts.interval=5s \
       --set-json 'serviceAccountLogin={"enabled": true, "mount": "kubernetes-vault-jwt", "rolesHaveAudience": true,
         "audience": "kubernetes-vault-applications"}' &&

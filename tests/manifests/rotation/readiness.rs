@@ -16,13 +16,13 @@ pub(super) async fn follows_restarts(bed: &Testbed) -> Result<()> {
     postgres.mount(bed.vault()?, "database", 3_600, 36_000).await?;
 
     let result = with_installation(bed, async |shell| {
-        shell.one(&format!("{UPGRADE} --set restarts.enabled=false")).await?;
         let on_delete = json!({"replicas": 1, "updateStrategy": {"type": "OnDelete"}});
         let ordered = workload("StatefulSet", &with_credentials("ordered"), json!({"replicas": 2}));
         apply(bed, &[ordered, workload("StatefulSet", &with_credentials("on-delete"), on_delete)]).await?;
         wait_for_ready_pods(bed, "ordered", 2).await?;
         wait_for_ready_pods(bed, "on-delete", 1).await?;
 
+        shell.one(&format!("{UPGRADE} --set restarts.enabled=false")).await?;
         revoke(shell).await?;
         wait_for_ready_pods(bed, "ordered", 0).await?;
         wait_for_ready_pods(bed, "on-delete", 0).await?;

@@ -50,7 +50,7 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
 /// The API server needs a moment to use the changed policies.
 async fn set_store(shell: &Shell, store: &str) -> Result<()> {
     let upgrade = "helm upgrade kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --reuse-values";
-    shell.one(&format!("{upgrade} --set injection.store={store}")).await?;
+    shell.one(&format!("{upgrade} --set installation.store={store}")).await?;
 
     let create = format!("kubectl -n {NAMESPACE} create -f release.json --dry-run=server -o yaml");
     // Each of the two pods has an init container and a sidecar.

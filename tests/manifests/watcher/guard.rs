@@ -14,7 +14,7 @@ const REFRESH: &str = "pod.boostport.com/vault-refresh";
 const TIME: &str = "2030-01-02T03:04:05.678901Z";
 const REFUSED: &str = "kubernetes-vault may change only";
 
-const VALUES: &str = "--set=watchNamespace=watched,controller.enabled=false,vault.addr=http://vault,\
+const VALUES: &str = "--set=watchNamespace=watched,controller.enabled=false,vault.addr=https://vault,\
     watcher.enabled=true,watcher.namespaces=watched,watcher.refresh=true";
 
 pub(super) async fn holds(bed: &Testbed) -> Result<()> {

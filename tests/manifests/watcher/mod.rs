@@ -39,7 +39,7 @@ async fn install(shell: &Shell) -> Result<()> {
     let commands = [replaced(steps(PAGE, "install")?, "shop", NAMESPACE)?, steps(PAGE, "refresh")?].concat();
 
     // One case has no controller, and the file has all values.
-    shell.all(&replaced(commands, "--values $CHART/values/recommended.yaml", "")?).await.map(drop)
+    shell.all(&commands).await.map(drop)
 }
 
 /// Returns the address of the watcher's pod, once a rollout has left only one.

@@ -9,7 +9,7 @@ use crate::chart::values::objects;
 use crate::helpers::helm::MONITORING;
 
 const CONTROLLER: [&str; 4] = [
-    "--values=values/recommended.yaml",
+    "--set=installation.name=kubernetes-vault",
     MONITORING,
     "--set=vault.addr=https://vault,injection.apiVersion=v1,serviceMonitor.tlsSecret=a,tls.existingSecret=private",
     r#"--set-json=extraEnv=[{"name": "private"}],podAnnotations={"private": "a"},podLabels={"private": "a"}"#,
@@ -48,9 +48,9 @@ pub(super) fn are_its_own() -> Result<()> {
 
 pub(super) fn bad_values() -> Result<()> {
     for (values, words) in [
-        ("vault.addr=http://a", "watcher.namespaces is missing"),
-        ("vault.addr=http://a,watcher.namespaces={a,*}", "* stands for all namespaces"),
-        ("vault.addr=http://a,watcher.namespaces={~.*}", "at '/watcher/namespaces/0'"),
+        ("vault.addr=https://a", "watcher.namespaces is missing"),
+        ("vault.addr=https://a,watcher.namespaces={a,*}", "* stands for all namespaces"),
+        ("vault.addr=https://a,watcher.namespaces={~.*}", "at '/watcher/namespaces/0'"),
         ("watcher.namespaces=a", "vault.addr is missing: the watcher"),
         ("watcher.namespaces=a,watcher.env[0].name=VAULT_TOKEN,watcher.env[0].value=a", "use valueFrom.secretKeyRef"),
     ] {

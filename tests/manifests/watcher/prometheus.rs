@@ -32,7 +32,7 @@ pub(super) struct Prometheus {
 impl Prometheus {
     /// Debian's Prometheus has no discovery for Kubernetes, so the target has the labels that the operator would add.
     pub(super) async fn start(bed: &Testbed, target: &str) -> Result<Self> {
-        let all = objects(&[MONITORING, "--set=watcher.enabled=true,watcher.namespaces=a,vault.addr=http://a"])?;
+        let all = objects(&[MONITORING, "--set=watcher.enabled=true,watcher.namespaces=a,vault.addr=https://a"])?;
         let spec = |kind: &str| {
             let found = all.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == NAME);
             found.map(|object| object["spec"].clone()).with_context(|| format!("no {kind}"))

@@ -122,6 +122,10 @@ impl Installation<'_> {
     }
 
     async fn helm(&self, step: Step) -> Result<()> {
+        // Other cases run in this cluster, and its Vault has no TLS.
+        const SHARED_CLUSTER: &str = "--set=injection.enabled=false,injection.validation.enabled=false,\
+                                      priorityClass.create=false,config.vault.tls.required=false";
+
         let bed = self.replicas.setup.cluster.bed()?;
         let mut helm = Command::new(testbed::helm()?);
         helm.env("HOME", bed.directory()).env("KUBECONFIG", bed.kubeconfig());
@@ -132,9 +136,8 @@ impl Installation<'_> {
                 "--set=replicaCount=3,calls.enabled=true".to_owned(),
                 format!("--set=image.repository={OLD_CONTROLLER},watchNamespace={}", self.replicas.setup.name),
             ]),
-            // With this flag, the new chart gets none of its new values.
             Step::Upgrade => helm
-                .args(["upgrade", "--reuse-values", NAME])
+                .args(["upgrade", "--reset-then-reuse-values", NAME, SHARED_CLUSTER])
                 .arg(repository().join(CHART))
                 .arg(format!("--set=image.repository={}", programs::CONTROLLER_IMAGE)),
             Step::RollBack => helm.args(["rollback", NAME]),

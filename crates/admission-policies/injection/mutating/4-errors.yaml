@@ -68,7 +68,7 @@
           'in vault-run-as-user, or its container in vault-containers',
         variables.env.exists(e, e.name == 'SECRET_STORE') || !(variables.secretEnv + '\n' + variables.options[?'secret-files'].orValue(''))
             .matches(r'(?m)^\s*[^\s#=]+=["\x27]?(vault:)?~/') ? '' :
-          'A reference starts with ~, but this installation has no store: set injection.store in the chart, or name the mount',
+          'A reference starts with ~, but this installation has no store: set installation.store in the chart, or name the mount',
         variables.keep || !('refresh-interval' in variables.options) ? '' :
           'vault-refresh-interval has no effect without vault-keep: "true": add that annotation, or remove this one',
         !variables.onChange.startsWith('http') || !object.spec.?hostNetwork.orValue(false) ? '' :

@@ -16,7 +16,7 @@ fn configuration() {
          raftDir: /raft\nprometheus: {address: ':9102'}\nlog: {level: info}\n---\n",
     ];
 
-    let env = |_: &str| Some("hvs.CAESIJcanaryGGjMGDpYdaYbhRdrEcoxC".to_owned());
+    let env = |name: &str| (name != "ACCEPT_RISKS").then(|| "hvs.CAESIJcanaryGGjMGDpYdaYbhRdrEcoxC".to_owned());
     fuzzing::text(&seeds, |yaml| {
         let result = Config::parse(yaml, &env);
         let report = match &result {

@@ -26,6 +26,7 @@ pub use self::sections::log::{Format, Level, Log, UnknownName};
 pub use self::sections::login::{KubernetesAuth, Login};
 pub use self::sections::prometheus::{ClientCas, Prometheus, PrometheusTls, ServingCertificate};
 pub use self::sections::raft::{PeerIdentity, PeerPki, Raft};
+pub use self::sections::risks::AcceptedRisks;
 pub use self::sections::timing::Timing;
 pub use self::sections::vault::{Vault, VaultAddr, VaultTls};
 pub use self::source::{DEFAULT_PATH, IMAGE_PATH, LOCAL_CONFIG, Source};
@@ -36,7 +37,7 @@ pub use self::values::peers::PeerAddr;
 pub use self::values::ttl::WrappingTtl;
 pub use self::yaml::expand::has_variable;
 
-use self::sections::{bindings, calls, health, kubernetes, limits, log, prometheus, raft, restarts, vault};
+use self::sections::{bindings, calls, health, kubernetes, limits, log, prometheus, raft, restarts, risks, vault};
 use self::yaml::section::{Context, Location, Section};
 use self::yaml::tree::{self, Budget};
 use self::yaml::{dotted, keys, text};
@@ -65,6 +66,7 @@ pub struct Config {
     pub health: Health,
     pub limits: Limits,
     pub log: Log,
+    pub accepted_risks: AcceptedRisks,
 }
 
 impl Config {
@@ -72,6 +74,17 @@ impl Config {
     pub fn load(source: &Source) -> Result<(Self, Vec<Diagnostic>), ConfigError> {
         let bytes = source.read().map_err(|cause| ConfigError::Read { path: source.to_string(), cause })?;
         Self::parse(&text::decode(&bytes), &|name: &str| std::env::var(name).ok())
+    }
+
+    /// Returns the bindings, or `None` if the controller may do without.
+    ///
+    /// This is no error of [`Self::parse`], so that `check` goes on and finds the other errors too.
+    pub fn required_bindings(&self) -> Result<Option<&BindingFiles>, BindingsError> {
+        let has_one_namespace = self.kubernetes.watch_namespace.exact().is_some();
+        if self.bindings.is_none() && !has_one_namespace && !self.accepted_risks.no_bindings {
+            return Err(BindingsError(vec![risks::without_bindings()]));
+        }
+        Ok(self.bindings.as_ref())
     }
 
     /// Reads `yaml`; `env` returns the value of an environment variable. Opens the files that the configuration names,
@@ -107,7 +120,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
     let raft = raft::read(&root.section("raft", cx), vault.as_ref().map(|vault| &vault.login), cx);
 
     let kubernetes = kubernetes::read(&root.section("kubernetes", cx), cx);
-    let bindings = bindings::read(&root.section("bindings", cx), cx);
+    let bindings = bindings::read(&root, cx);
     let calls = calls::read(&root.section("calls", cx), raft.as_ref(), cx);
     let restarts = restarts::read(&root.section("restarts", cx), calls.is_some(), cx);
     let prometheus_section = root.section("prometheus", cx);
@@ -129,6 +142,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
 
     let limits = limits::read(&root.section("limits", cx), cx);
     let log = log::read(&root.section("log", cx), cx);
+    let accepted_risks = risks::read(&root, cx);
     Some(Config {
         raft_dir,
         raft: raft?,
@@ -141,6 +155,7 @@ fn read(root: &tree::Node, cx: &mut Context<'_>) -> Option<Config> {
         health,
         limits,
         log,
+        accepted_risks,
     })
 }
 

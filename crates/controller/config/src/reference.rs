@@ -58,6 +58,10 @@ pub const KEYS: &[Key] = &[
         .in_go_version(
             "the directory for the ledger of deliveries and the socket of `status`. Each replica needs its own",
         ),
+    key("acceptRisks", Kind::Texts, Fallback::Unset, "[any-pod-gets-any-approle]").new_key(
+        "keeps [the Go version's behaviour](from-the-go-version.md#check-first): `any-pod-gets-any-approle` or \
+         `any-server-gets-the-token`. The environment variable `ACCEPT_RISKS` takes the same, with commas",
+    ),
     key("vault.addr", Kind::Text, Fallback::Required, "https://vault.example:8200")
         .in_go_version("Vault's URL. Pods get it exactly as written, so they must be able to reach it"),
     key("vault.token", Kind::Text, ONE_LOGIN, "$VAULT_TOKEN").in_go_version(
@@ -109,8 +113,7 @@ pub const KEYS: &[Key] = &[
         "A1:B2:C3:D4:E5:F6:07:18:29:3A:4B:5C:6D:7E:8F:90:A1:B2:C3:D4:E5:F6:07:18:29:3A:4B:5C:6D:7E:8F:90",
     )
     .new_key(
-        "SHA-256 fingerprints of the certificates that may be read from `vault.tls.vaultCABackends`. Without it, they \
-         are trusted on first use",
+        "SHA-256 fingerprints of the certificates that may be read from `vault.tls.vaultCABackends`, which needs them",
     ),
     key("vault.tls.required", Kind::Flag, Fallback::Value("false"), "true")
         .new_key("refuses a `vault.addr` that starts with `http://`, over which secrets are sent unencrypted"),
@@ -124,8 +127,9 @@ pub const KEYS: &[Key] = &[
     key("vault.tls.clientKey", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/client.key")
         .new_key("its private key, PEM, unencrypted")
         .reloaded(),
-    key("kubernetes.watchNamespace", Kind::Text, Fallback::Required, "\"~^team-\"").in_go_version(
-        "a namespace, or `~` and a regular expression that may match anywhere in the name. Letter case does not matter",
+    key("kubernetes.watchNamespace", Kind::Text, Fallback::Required, "shop").in_go_version(
+        "a namespace, or `~` and a regular expression that may match anywhere in the name, as in `\"~^team-\"`. That needs \
+         `bindings.path`. Letter case does not matter",
     ),
     key("kubernetes.serviceNamespace", Kind::Text, Fallback::Required, "kubernetes-vault")
         .in_go_version("the namespace of the controller's service"),
@@ -140,7 +144,7 @@ pub const KEYS: &[Key] = &[
     key(
         "bindings.path",
         Kind::Path,
-        Fallback::Words("every pod may have every AppRole"),
+        Fallback::Words("required for a pattern of namespaces"),
         "/etc/kubernetes-vault/bindings",
     )
     .new_key("a file, or a directory with `*.yaml` files, that says which pods may have which AppRoles")

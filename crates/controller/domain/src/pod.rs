@@ -35,6 +35,8 @@ pub struct Pod {
     pub role_request: Option<RoleRequest>,
     /// If the pod logs in with its service account: the status of the container in [`LOGIN_ANNOTATION`].
     pub login: Option<Box<ContainerStatus>>,
+    /// It has a token for a controller, so it must authenticate, whatever its binding says.
+    pub has_identity: bool,
     /// A container has the argument `keep`.
     pub has_keep: bool,
     /// Its containers are meant to exit, as those of a Job.

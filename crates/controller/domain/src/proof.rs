@@ -47,14 +47,14 @@ pub enum ProofError {
 }
 
 impl Proof {
-    /// Whether the controller may push the `secret_id` of `pod`. `required`: its binding requires a proof.
+    /// Whether the controller may push the `secret_id` of `pod`. `required`: its binding or its spec requires a proof.
     pub fn check(&self, pod: &PodRef, service_account: &str, required: bool) -> Result<(), ProofError> {
         match self {
             Self::Valid(shown) if shown.pod == *pod && *shown.service_account == *service_account => Ok(()),
             Self::Valid(shown) => Err(ProofError::AnotherPod(shown.pod.clone())),
             Self::None | Self::Invalid(TokenError::Unverifiable(_)) if !required => Ok(()),
             Self::None => Err(ProofError::NotProven(Problem::new(
-                "its binding requires a token, and the init container presents none",
+                "its binding or its identity volume requires a token, and the init container presents none",
                 "mount the volume of docs/authentication.md in the init container, and use its current image",
             ))),
             Self::Invalid(error) => Err(ProofError::NotProven(error.problem())),

@@ -16,6 +16,7 @@ pub fn mk_pod(namespace: &str, name: &str, uid: &str, target: Target) -> Pod {
         phase: Phase::Pending,
         ips: vec![[10, 0, 0, 1].into()],
         login: None,
+        has_identity: false,
         has_keep: false,
         runs_to_completion: false,
         oversight: None,

@@ -153,7 +153,9 @@ async fn dry_run(client: &kube::Client, namespace: &str, label: &str, annotation
 fn refusal(error: &str) -> Option<DryRun> {
     let (policy, rest) = error.split_once("ValidatingAdmissionPolicy '")?.1.split_once('\'')?;
     let (_, message) = rest.split_once("denied request: ")?;
-    policy.ends_with("-validation").then(|| DryRun::Refused { policy: policy.to_owned(), message: message.to_owned() })
+    let is_ours = policy.ends_with("-validation") || policy.ends_with("-workloads");
+
+    is_ours.then(|| DryRun::Refused { policy: policy.to_owned(), message: message.to_owned() })
 }
 
 #[cfg(test)]

@@ -54,6 +54,37 @@ struct Spec {
     restart_policy: Option<String>,
     init_containers: Option<Vec<Container>>,
     containers: Option<Vec<Container>>,
+    volumes: Option<Vec<Volume>>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Volume {
+    projected: Option<Projected>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Projected {
+    sources: Option<Vec<Projection>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Projection {
+    service_account_token: Option<Token>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Token {
+    audience: Option<String>,
+}
+
+impl Volume {
+    fn is_identity(&self) -> bool {
+        let sources = self.projected.iter().flat_map(|projected| projected.sources.iter().flatten());
+        let mut audiences = sources.filter_map(|source| source.service_account_token.as_ref()?.audience.as_ref());
+
+        audiences.any(|audience| audience.starts_with(wire::proof::SCHEME))
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -188,6 +219,7 @@ impl SlimPod {
         let login_container = metadata.annotations.as_ref().and_then(|all| all.login_container.as_deref());
         Ok(Pod {
             login: login_container.map(|name| Box::new(login_status(name, &spec, &status))),
+            has_identity: spec.volumes.iter().flatten().any(Volume::is_identity),
             has_keep: spec.init_containers.iter().chain(&spec.containers).flatten().any(Container::is_keep),
             runs_to_completion: matches!(spec.restart_policy.as_deref(), Some("Never" | "OnFailure")),
             oversight,

@@ -51,7 +51,8 @@ pub struct Flags {
     #[arg(long, value_name = "NAME")]
     pub prometheus_namespace: Option<String>,
 
-    /// Add a ConfigMap with bindings, which say which pods may have which AppRoles, and its mount.
+    /// Add a ConfigMap with example bindings, which say which pods may have which AppRoles. For several namespaces, the
+    /// controller does not start without that ConfigMap.
     #[arg(long)]
     pub bindings: bool,
 
@@ -59,7 +60,8 @@ pub struct Flags {
     #[arg(long)]
     pub calls: bool,
 
-    /// Add a ClusterRole for TokenReviews, for pod tokens that the cluster's published keys cannot verify.
+    /// Add a ClusterRole for TokenReviews, for pod tokens that the cluster's published keys cannot verify [default: on,
+    /// except for one-namespace].
     #[arg(long)]
     pub token_review: bool,
 
@@ -71,7 +73,7 @@ pub struct Flags {
     #[arg(long, value_name = "VERSION", value_parser = one_of(&ApiVersion::ALL))]
     pub injection_api_version: Option<ApiVersion>,
 
-    /// Add only the policy that refuses labelled pods that cannot work. Needs Kubernetes 1.30 [default: on with
+    /// Add only the policies that refuse pods and workloads that cannot work. Needs Kubernetes 1.30 [default: on with
     /// --injection].
     #[arg(long)]
     pub validation: bool,

@@ -2,7 +2,7 @@
 //!
 //! The chart renders the same variables, in the order of their names. A flag must never become CEL code.
 
-use admission_policies::{APPROLE_LOGIN, MUTATING_END, MUTATING_START, VALIDATING};
+use admission_policies::{APPROLE_LOGIN, HELM_OBJECTS, MUTATING_END, MUTATING_START, VALIDATING, WORKLOADS};
 use minijinja::{Value, context};
 
 use super::image::Image;
@@ -28,7 +28,6 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
         ("securityContext", "{}".to_owned()),
         ("unresolvedReferences", double_quoted("refuse")),
-        ("validation", "true".to_owned()),
         ("watched", watched(settings)),
     ];
     spec(&[MUTATING_START, APPROLE_LOGIN, MUTATING_END].concat(), &variables)
@@ -44,9 +43,26 @@ pub(super) fn validating(settings: &Settings) -> Value {
     spec(VALIDATING, &variables)
 }
 
+/// Only the chart has restarts, and the service account login.
+pub(super) fn workloads(settings: &Settings) -> Value {
+    let variables = [
+        ("ignoresReferences", "false".to_owned()),
+        ("loginsOfOthers", "[]".to_owned()),
+        ("loginsOff", r#"["vault-role"]"#.to_owned()),
+        ("refuses", "true".to_owned()),
+        ("restartsFor", "[]".to_owned()),
+        ("watched", watched(settings)),
+    ];
+    spec(WORKLOADS, &variables)
+}
+
+pub(super) fn helm_objects(settings: &Settings) -> Value {
+    spec(HELM_OBJECTS, &[("watched", watched(settings))])
+}
+
 /// The parts of a policy's `spec`: the file up to its first variable, the settings, and the rest of the file.
 fn spec(file: &str, variables: &[(&str, String)]) -> Value {
-    let (head, tail) = file.split_once("\nvariables:\n").expect("both files have variables");
+    let (head, tail) = file.split_once("\nvariables:\n").expect("each file has variables");
     // The first comment is about the file, and not about the object.
     let head: Vec<&str> = head.lines().skip_while(|line| line.starts_with('#')).collect();
     let variables: Vec<Value> = variables

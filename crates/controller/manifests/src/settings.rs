@@ -73,7 +73,8 @@ impl Settings {
             mode,
             bindings: false,
             calls: profile.has_tls(),
-            token_review: false,
+            // Only one-namespace is for a user who may create no ClusterRole.
+            token_review: profile != Profile::OneNamespace,
             policies: Policies::None,
             pki_mount: PKI_MOUNT.to_owned(),
             controller_namespace: Some(NAME.to_owned()),
@@ -137,7 +138,7 @@ impl Settings {
 
         settings.bindings = flags.bindings;
         settings.calls |= flags.calls;
-        settings.token_review = flags.token_review;
+        settings.token_review |= flags.token_review;
         Ok(settings)
     }
 

@@ -71,7 +71,8 @@ fn variables(settings: &Settings) -> Value {
         secret => settings.secret.as_str(),
         tls_secret => settings.tls_secret.as_deref(),
         prometheus_namespace => settings.prometheus_namespace.as_str(),
-        bindings => settings.bindings,
+        bindings => settings.bindings || settings.single_namespace().is_none(),
+        has_example_bindings => settings.bindings,
         calls => settings.calls,
         token_review => settings.token_review,
         pki_mount => settings.pki_mount.as_str(),
@@ -83,6 +84,8 @@ fn variables(settings: &Settings) -> Value {
         injection_api_version => settings.policies.api_version(),
         mutating => injection::mutating(settings),
         validating => injection::validating(settings),
+        workloads => injection::workloads(settings),
+        helm_objects => injection::helm_objects(settings),
         // Safe strings are not quoted: never use one for a flag.
         rules_yaml => Value::from_safe_string(rules.join("\n")),
         dashboard_json => Value::from_safe_string(DASHBOARD.to_owned()),

@@ -29,8 +29,7 @@ data:
       # A plain name: only this namespace is watched, and a Role in it is enough. Without enforced bindings, every pod
       # in it may have every AppRole that the controller's Vault policy covers.
       {% else %}
-      # A namespace, or ~ and a regular expression. Keep it narrow: without enforced bindings, every pod that is watched
-      # may have every AppRole that the controller's Vault policy covers.
+      # A namespace, or ~ and a regular expression. A pattern needs bindings: docs/bindings.md.
       {% endif %}
       {# Unlike a name, the variable stays correct when Kustomize moves the objects to another namespace. #}
       watchNamespace: {{ "$POD_NAMESPACE" if watch_namespace == namespace else watch_namespace }}
@@ -39,8 +38,6 @@ data:
     {% if bindings %}
     bindings:
       path: /etc/kubernetes-vault/bindings
-      # Only reports which pods no binding matches. Remove this line to refuse them: docs/bindings.md.
-      enforce: false
     {% endif %}
     {% if calls %}
     # Running pods call this port for another token: docs/sidecar.md.

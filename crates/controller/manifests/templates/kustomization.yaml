@@ -19,9 +19,8 @@
 {% else %}
 # Needs a Secret `{{ secret }}` in {{ namespace }} with the keys `addr` and `token`.
 {% endif %}
-{% if has_tls and not bindings %}
-#
-# It has no bindings, so every pod that is served may have every AppRole: docs/bindings.md.
+{% if bindings and not has_example_bindings %}
+# Needs a ConfigMap `{{ config_map ~ "-bindings" }}`, which says which pods may have which AppRoles: docs/bindings.md.
 {% endif %}
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -189,4 +189,6 @@ spec:
         - name: bindings
           configMap:
             name: {{ config_map ~ "-bindings" }}
+            # Without it, the controller says what is missing, and exits.
+            optional: true
         {% endif %}

@@ -1,18 +1,24 @@
-{% set name = namespace ~ "-kubernetes-vault-validation" %}
-# Refuses labelled pods that cannot work: docs/annotations.md
+{% for end, policy, purpose in [
+  ("validation", validating, "pods"), ("workloads", workloads, "workloads"), ("helm-objects", helm_objects, "objects")
+] %}
+{% set name = namespace ~ "-kubernetes-vault-" ~ end %}
+{% if not loop.first %}
+---
+{% endif %}
+# Refuses {{ purpose }} with which an application would lack its secrets: docs/annotations.md
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ name }}
 spec:
-  {{ validating.head | indent(2) }}
+  {{ policy.head | indent(2) }}
   variables:
-    {% for setting in validating.settings %}
+    {% for setting in policy.settings %}
     - name: {{ setting.name }}
       expression: {{ setting.expression }}
     {% endfor %}
 
-  {{ validating.tail | indent(2) }}
+  {{ policy.tail | indent(2) }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -21,3 +27,29 @@ metadata:
 spec:
   policyName: {{ name }}
   validationActions: [Deny]
+{% if end == "workloads" %}
+  # Other pods cost the API server nothing.
+  matchResources:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    excludeResourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: ["*"], resources: [pods], scope: "*"}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ name ~ "-vault-role" }}
+spec:
+  policyName: {{ name }}
+  validationActions: [Deny]
+  matchResources:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector:
+      matchExpressions:
+        - {key: pod.boostport.com/vault-role, operator: Exists}
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods], scope: "*"}
+{% endif %}
+{% endfor %}

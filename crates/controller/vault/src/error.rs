@@ -36,6 +36,9 @@ pub enum FatalError {
         mount: String,
         found: String,
     },
+    NoFingerprint {
+        found: String,
+    },
     /// The PKI mount has no CA certificate.
     PkiMount {
         key: &'static str,
@@ -82,6 +85,14 @@ impl FatalError {
                      does not allow"
                 ),
                 "if the CA was changed on purpose, change the fingerprint; otherwise another server impersonates Vault",
+            ),
+            Self::NoFingerprint { found } => Problem::new(
+                format!(
+                    "vault.tls.vaultCABackends has no fingerprint, so any server at Vault's address would get the \
+                     controller's token. This one has the SHA-256 {found}"
+                ),
+                "compare it with your CA's, and set it as vault.tls.caFingerprint: docs/authentication.md. To accept the \
+                 risk, set the environment variable ACCEPT_RISKS=any-server-gets-the-token",
             ),
             Self::PkiMount { key, mount, why } => Problem::new(
                 format!("{key}: Vault returns no CA certificate for the PKI mount {mount:?}: {why}"),

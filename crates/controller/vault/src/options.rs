@@ -48,6 +48,8 @@ pub enum Login {
 #[derive(Default)]
 pub struct Tls {
     pub ca: Ca,
+    /// The CAs of PKI mounts need a fingerprint. Otherwise those of the first server that answers are trusted.
+    pub needs_fingerprint: bool,
     /// The name in Vault's certificate, if it differs from the host of the address.
     pub server_name: Option<String>,
     pub client: Option<ClientCertificate>,

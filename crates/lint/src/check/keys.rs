@@ -70,6 +70,10 @@ impl<'a> Entry<'a> {
         !self.object.ignores_references() && (!self.is_existing || self.is_named_by_pod.get())
     }
 
+    pub(super) fn needs_mark(&self) -> bool {
+        !self.references.is_empty() && !self.is_existing && !self.object.ignores_references() && !self.object.has_mark()
+    }
+
     /// Whether this key, or any key, has a reference, and the object is not reported as unread.
     pub(super) fn hides_reference(&self, key: Option<&str>) -> bool {
         let has_reference = key.map_or(!self.references.is_empty(), |key| self.references.contains_key(key));

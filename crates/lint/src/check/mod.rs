@@ -53,6 +53,8 @@ pub(crate) struct Check<'a> {
     pub(crate) changes: Vec<Change<'a>>,
     /// These add `decode=base64`.
     pub(crate) decodings: Vec<DataEdit<'a>>,
+    /// The Secrets and ConfigMaps that have a reference, and lack the mark.
+    pub(crate) unmarked: Vec<&'a Object<'a>>,
 }
 
 #[derive(serde::Serialize)]
@@ -142,6 +144,7 @@ impl<'a> Check<'a> {
 
         Ok(Self {
             decodings: keys.check_binary_data(&mut results.findings),
+            unmarked: keys.all.iter().filter(|entry| entry.needs_mark()).map(|entry| entry.object).collect(),
             objects,
             values: options.values,
             allowed_unread: options.allowed_unread,

@@ -1,13 +1,13 @@
 //! Finds our labels and annotations that have no effect where they stand.
 //!
-//! The chart's `policies/no-effect.yaml` has the same rules. It sees one object at a time, so only `lint` can tell whether
+//! The policy `injection/workloads.yaml` has the same rules. It sees one object at a time, so only `lint` can tell whether
 //! the entry of a Namespace or a Secret is a harmless copy.
 
 use std::collections::HashSet;
 
 use crate::finding::{Findings, Location};
 use crate::message::{self, Message};
-use crate::object::{Object, PREFIX};
+use crate::object::{MARK, Object, PREFIX};
 use crate::pod::{LOGINS, Origin, Pod};
 use crate::workload;
 use crate::yaml::Node;
@@ -70,7 +70,8 @@ pub(super) fn check(objects: &[Object<'_>], findings: &mut Findings) {
             continue;
         }
         for entry in entries(object.node) {
-            if entry.key.starts_with(DOMAIN) && !in_templates.contains(&(entry.key, entry.value.text())) {
+            let is_mark = !entry.is_label && entry.key.strip_prefix(PREFIX) == Some(MARK.0);
+            if entry.key.starts_with(DOMAIN) && !is_mark && !in_templates.contains(&(entry.key, entry.value.text())) {
                 findings.add(entry.location(object), message::on_other_kind(object.kind));
             }
         }

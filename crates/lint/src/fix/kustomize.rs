@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use serde_json::{Value, json};
 
 use super::patch::{self, Login};
-use crate::check::{Change, DataEdit};
+use crate::check::{Change, Check};
 use crate::object::Object;
 use crate::pod::Origin;
 use crate::yaml::{self, Node, Step, write};
@@ -16,9 +16,10 @@ use crate::yaml::{self, Node, Step, write};
 /// Kustomize has no schema for this field, and so merges no list in it.
 const UNMERGED_FIELD: &str = "/unmergedPodSpec";
 
-pub(super) fn patches(changes: &[Change<'_>], edits: &[DataEdit<'_>], login: &Login) -> String {
-    let mut patches: Vec<Value> = changes.iter().flat_map(|change| patches_of(change, login)).collect();
-    patches.extend(edits.iter().map(|edit| merge_patch(edit.object, patch::data(edit))));
+pub(super) fn patches(check: &Check<'_>, login: &Login) -> String {
+    let mut patches: Vec<Value> = check.changes.iter().flat_map(|change| patches_of(change, login)).collect();
+    patches.extend(check.decodings.iter().map(|edit| merge_patch(edit.object, patch::data(edit))));
+    patches.extend(check.unmarked.iter().map(|object| merge_patch(object, patch::mark())));
 
     block(&json!({"patches": patches}))
 }

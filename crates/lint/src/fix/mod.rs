@@ -30,7 +30,8 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
         let check = Check::start(&objects, options)?;
 
         let changed = check.changes.iter().map(|change| change.object);
-        let changed: Vec<_> = changed.chain(check.decodings.iter().map(|edit| edit.object)).collect();
+        let changed = changed.chain(check.decodings.iter().map(|edit| edit.object));
+        let changed: Vec<_> = changed.chain(check.unmarked.iter().copied()).collect();
         if changed.is_empty() || round == ROUNDS {
             // The report is of the references as the chart has got them, because it may have hashed that text.
             let encodings = check.encodings();
@@ -46,6 +47,9 @@ pub(crate) fn fix(inputs: &[Input], options: &Options<'_>, login: &Login) -> Res
             }
             if others.is_empty() {
                 add_data(splices, &check.decodings);
+                for object in &check.unmarked {
+                    splices[object.input_index].merge(object.node, &patch::mark());
+                }
                 check
                     .changes
                     .iter()
@@ -103,5 +107,5 @@ pub(crate) fn patches(inputs: &[Input], options: &Options<'_>, login: &Login) ->
     }
 
     let check = Check::start(&objects, options)?;
-    Ok(kustomize::patches(&check.changes, &check.decodings, login))
+    Ok(kustomize::patches(&check, login))
 }

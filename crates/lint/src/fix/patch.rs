@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::check::{Change, DataEdit, KeyVariable};
-use crate::object::PREFIX;
+use crate::object::{MARK, PREFIX};
 use crate::pod::{LOGINS, PodContainer};
 
 /// The longest value of a label in Kubernetes.
@@ -54,6 +54,10 @@ pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
 
 pub(super) fn data(edit: &DataEdit<'_>) -> Value {
     json!({edit.field: {&edit.key: *edit.value}})
+}
+
+pub(super) fn mark() -> Value {
+    json!({"metadata": {"annotations": {format!("{PREFIX}{}", MARK.0): MARK.1}}})
 }
 
 fn is_label_value(role: &str) -> bool {

@@ -131,7 +131,6 @@ fn settings(label: &str, marker: &str) -> Json {
         "roleIdConfigMap": "kubernetes-vault-role-ids",
         "securityContext": {},
         "unresolvedReferences": "refuse",
-        "validation": true,
         "vaultCaSources": [],
         "watched": true,
     })

@@ -20,7 +20,7 @@ spec:
 ---
 kind: Secret # kept
 apiVersion: v1
-metadata: {name: db}
+metadata: {name: db, annotations: {pod.boostport.com/vault-references: allowed}}
 stringData:   {A: 'vault:secret/a#k'}
 ";
 
@@ -258,9 +258,13 @@ fn binary_data_of_bank_vaults_is_decoded() {
     assert_eq!(codes(&objects(REFERENCE)), ["not-decoded"]);
     assert_eq!(codes(&objects("vault:secret/a#k encode=none")), NONE);
 
-    let expected = objects("vault:secret/a#k decode=base64");
+    let mut expected = objects("vault:secret/a#k decode=base64");
+    expected[0]["metadata"]["annotations"] = json!({"pod.boostport.com/vault-references": "allowed"});
     assert_eq!(documents(&fixed_text(&stream(&objects(REFERENCE)))), expected);
 
     let output = run(&["--fix", "--approle=a", "--patches"], stream(&objects(REFERENCE)));
-    assert_eq!(documents(documents(&output.out)[0]["patches"][0]["patch"].as_str().unwrap()), expected[..1]);
+    let patch =
+        |index: usize| documents(documents(&output.out)[0]["patches"][index]["patch"].as_str().unwrap()).remove(0);
+    assert_eq!(patch(0)["binaryData"], expected[0]["binaryData"]);
+    assert_eq!(patch(1)["metadata"], expected[0]["metadata"]);
 }

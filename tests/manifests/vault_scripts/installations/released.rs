@@ -93,6 +93,8 @@ async fn keeps_the_values(shell: &Shell) -> Result<()> {
 
     shell.all(&steps("docs/upgrading.md", "get-values")?).await?;
     shell.one("! grep repository: values.yaml && sed 1d by-script.yaml | cmp - values.yaml").await?;
+    shell.one("sed -i /^bindingsRequired:/d values.yaml").await?;
+    let before = before.replace(r#""bindingsRequired":true,"#, "");
     for _ in 0..2 {
         shell.all(&steps(INSTALLATION, "install")?).await?;
         let after = shell.one(get).await?;

@@ -8,7 +8,7 @@ use testbed::Testbed;
 
 use super::{is_refused, run, start_cluster};
 use crate::helpers::clusters::deploy;
-use crate::helpers::helm::{chart, done, rendered};
+use crate::helpers::helm::{chart, helm_in, rendered};
 use crate::helpers::shell::Shell;
 
 const WANTED: &str = "vault:
@@ -124,7 +124,7 @@ pub(super) async fn are_written(_: &Testbed) -> Result<()> {
     let values: Value = serde_yaml::from_str(&written)?;
     ensure!(values["restarts"]["enabled"] == true && !written.contains("PRIVATE"), "{written}");
     ensure!(values["serviceAccountLogin"]["rolesHaveAudience"] == true, "{written}");
-    ensure!(values["injection"]["store"] == "staging-secret", "{written}");
+    ensure!(values["installation"] == json!({"name": "staging", "store": "staging-secret"}), "{written}");
     shell.one(&install).await?;
     ensure!(shell.one("cat values.yaml").await? == written, "a second run has changed the file");
 
@@ -150,22 +150,33 @@ pub(super) async fn notes(bed: &Testbed) -> Result<()> {
     ensure!(Command::new("cp").arg("-R").arg(chart()).arg(&copy).status()?.success());
 
     let digest = |digit: &str| format!("sha256:{}", digit.repeat(64));
-    let built = json!({"image": {"digest": digest("1")}, "injection": {"image": {"digest": digest("2")}}});
-    std::fs::write(copy.join("image.yaml"), built.to_string())?;
+    let image = |digit| json!({"repository": "built", "digest": digest(digit)});
+    std::fs::write(
+        copy.join("image.yaml"),
+        json!({"image": image("1"), "injection": {"image": image("2")}}).to_string(),
+    )?;
     let (copy, own) = (copy.display().to_string(), format!("--values={}/image.yaml", copy.display()));
 
     for (value, words) in [
-        (format!("injection.image.digest={}", digest("3")), Some("built with: injection.image.digest.")),
-        ("image.digest=,image.tag=0.8.0".to_owned(), Some("built with: image.tag.")),
+        (
+            format!("injection.image.digest={}", digest("3")),
+            Some("injection.image.digest names an image that this chart was not built with"),
+        ),
+        (
+            "image.digest=,image.tag=0.8.0".to_owned(),
+            Some("image.tag names an image that this chart was not built with"),
+        ),
         ("vault.addr=https://127.0.0.1:8200".to_owned(), Some("the pod itself")),
+        (format!("image.repository=mirror,image.digest={}", digest("3")), None),
         ("image.digest=,image.tag=mine,vault.addr=https://localhost.example".to_owned(), None),
     ] {
         let install = ["install", "notes", &copy, "--dry-run=client", &own, "--set=watchNamespace=a", "--set", &value];
-        let printed = done(bed, &install).await?;
-        let (_, notes) = printed.split_once("\nNOTES:").context("no notes")?;
+        let output = helm_in(bed, &install).await?;
+        let printed = String::from_utf8([output.stdout, output.stderr].concat())?;
+        let said = printed.rsplit("\nNOTES:").next().unwrap_or_default();
 
-        let has_warning = notes.contains("built with") || notes.contains("the pod itself");
-        ensure!(words.map_or(!has_warning, |words| notes.contains(words)), "{value}: {notes}");
+        let is_fine = output.status.success() && !said.contains("the pod itself");
+        ensure!(words.map_or(is_fine, |words| said.contains(words)), "{value}: {said}");
     }
     Ok(())
 }

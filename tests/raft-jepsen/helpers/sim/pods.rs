@@ -206,6 +206,7 @@ impl Environment {
             phase,
             ips: vec![*ip],
             login: None,
+            has_identity: false,
             has_keep: false,
             runs_to_completion: false,
             oversight: None,

@@ -102,6 +102,7 @@ fn pod(name: &str) -> Pod {
         phase: Phase::Running,
         ips: vec![IpAddr::from(Ipv4Addr::new(10, 9, generation, n))],
         login: Some(Box::default()),
+        has_identity: false,
         has_keep: true,
         runs_to_completion: false,
         oversight: None,

@@ -27,7 +27,7 @@ const VOLUME_REFRESH: Duration = Duration::from_secs(2);
 const INSTALL: &str = r#"CHART=target/images/kubernetes-vault &&
     sh $CHART/vault/install.sh --apply --service-account-login &&
     helm install kubernetes-vault $CHART -n kubernetes-vault --create-namespace \
-      --values $CHART/values/recommended.yaml --values $CHART/values/trial.yaml \
+      --set=installation.name=kubernetes-vault --values $CHART/values/trial.yaml \
       --set vault.addr="$VAULT_ADDR" --set-file vault.caCert=vault-ca.crt --set restarts.enabled=true,restarts.interval=5s \
       --set-json 'serviceAccountLogin={"enabled": true, "mount": "kubernetes-vault-jwt", "rolesHaveAudience": true,
         "audience": "kubernetes-vault-applications", "caConfigMap": {"name": "vault-ca"}}' \

@@ -50,7 +50,10 @@ impl Controller {
         }
 
         let rbac = if plan.rbac == Rbac::OneNamespace { RBAC_ONE_NAMESPACE } else { RBAC };
-        let around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
+        let mut around = [documents(BASE)?, documents(rbac)?, documents(SERVICE)?].concat();
+        // A case that needs TokenReviews grants them itself.
+        around
+            .retain(|object| !object["metadata"]["name"].as_str().is_some_and(|name| name.ends_with(":token-review")));
 
         // Objects that include a Service are a complete installation.
         let complete = plan.replicas.iter().flatten().any(|object| object["kind"] == "Service");

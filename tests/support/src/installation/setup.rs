@@ -114,6 +114,7 @@ impl Setup {
 
         // JSON is valid YAML.
         let config = json!({
+            "acceptRisks": "any-pod-gets-any-approle",
             "vault": vault,
             "kubernetes": {
                 "watchNamespace": plan.watch.clone().unwrap_or_else(|| format!("~^{name}$")),

@@ -44,12 +44,14 @@ pub struct BindingFiles {
 #[error("the bindings cannot be used: {}", .0.join("; "))]
 pub struct BindingsError(pub Vec<String>);
 
-pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<BindingFiles> {
+pub(crate) fn read(root: &Section<'_>, cx: &mut Context<'_>) -> Option<BindingFiles> {
+    let section = root.section("bindings", cx);
     let enforce = section.flag_or("enforce", true, cx);
     let Some(path) = section.text("path", cx) else {
-        let location = section.location("enforce");
-        if location.at.is_some() {
-            cx.problem(&location, "needs bindings.path: without bindings, every pod may have every AppRole");
+        // An unset environment variable or a wrong indentation must not turn the bindings off.
+        let written = [section.location("enforce"), root.location("bindings")];
+        if let Some(location) = written.iter().find(|location| location.at.is_some()) {
+            cx.problem(location, "needs bindings.path: without bindings, every pod may have every AppRole");
         }
         return None;
     };
@@ -88,7 +90,8 @@ impl BindingFiles {
         let Reader { bindings, mut problems, warnings, .. } = reader;
         if bindings.is_empty() && problems.is_empty() {
             problems.push(format!(
-                "{}: no bindings. To let every pod have every AppRole, remove bindings.path",
+                "{}: no bindings. Add a *.yaml file with at least one, or a key to the ConfigMap that is mounted there: \
+                 docs/bindings.md",
                 self.path.display()
             ));
         }

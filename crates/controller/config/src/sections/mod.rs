@@ -10,5 +10,6 @@ pub(crate) mod login;
 pub(crate) mod prometheus;
 pub(crate) mod raft;
 pub(crate) mod restarts;
+pub(crate) mod risks;
 pub(crate) mod timing;
 pub(crate) mod vault;

@@ -40,7 +40,7 @@ This is enough for one replica, or for three that share a `vault.token`:
   first is read.
 - **Errors.** All of them are reported at once, each with its key, its line and what is accepted; the exit code is 2.
   No message repeats a value, except the paths of files: a token may be at the wrong key. An unknown key is a warning
-  that names the nearest known one. A key that is set twice is an error.
+  that names the nearest known one, and an error if it resembles `bindings`. A key that is set twice is an error.
 - **Limits.** The file may have 1 MiB, and 32 levels of nesting. After aliases are expanded, it may have 10,000 keys and
   values with 128 KiB together. A regular expression may have 256 character classes. At most 50 errors and 50 warnings
   are shown.
@@ -278,8 +278,20 @@ fn the_example_of_every_key_loads() {
 
 /// The parts of a configuration that can be compared. Secrets have no `Debug`.
 fn comparable(config: &Config) -> String {
-    let Config { raft_dir, raft, vault, kubernetes, bindings, calls, restarts, prometheus, health, limits, log } =
-        config;
+    let Config {
+        raft_dir,
+        raft,
+        vault,
+        kubernetes,
+        bindings,
+        calls,
+        restarts,
+        prometheus,
+        health,
+        limits,
+        log,
+        accepted_risks,
+    } = config;
     let login = match &vault.login {
         Login::Kubernetes(auth) => format!("{auth:?}"),
         Login::Token(_) => "a token".to_owned(),
@@ -288,7 +300,7 @@ fn comparable(config: &Config) -> String {
 
     format!(
         "{raft_dir:?} {:?} {:?} {:?} {:?} {login} {:?} {:?} {:?} {:?} {:?} {kubernetes:?} {bindings:?} {calls:?} {restarts:?} {prometheus:?} {health:?} \
-         {limits:?} {log:?}",
+         {limits:?} {log:?} {accepted_risks:?}",
         raft.cluster_name,
         raft.peers,
         raft.timing,

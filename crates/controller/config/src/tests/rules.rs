@@ -298,3 +298,38 @@ fn ca_config_map_labels_follow_kubernetes_rules() {
         assert_eq!(problem_keys(&with(&format!("ok=1, {invalid}"))), ["kubernetes.caConfigMapLabels[1]"], "{invalid}");
     }
 }
+
+#[test]
+fn several_namespaces_need_bindings_or_the_risk() {
+    let pattern = MINIMAL.replace("watchNamespace: default", "watchNamespace: ~^team-");
+    let refusal = accept(&pattern).required_bindings().unwrap_err().to_string();
+    assert!(refusal.contains("ACCEPT_RISKS=any-pod-gets-any-approle"), "{refusal}");
+
+    assert_eq!(accept(MINIMAL).required_bindings(), Ok(None));
+    assert!(accept(&format!("{pattern}bindings: {{path: /a}}")).required_bindings().unwrap().is_some());
+    assert!(accept(&format!("{pattern}acceptRisks: any-server-gets-the-token")).required_bindings().is_err());
+    assert_eq!(accept(&format!("{pattern}acceptRisks: [any-pod-gets-any-approle]")).required_bindings(), Ok(None));
+    assert_eq!(problem_keys(&format!("{pattern}acceptRisks: true")), ["acceptRisks"]);
+
+    let both =
+        |name: &str| (name == "ACCEPT_RISKS").then(|| "any-pod-gets-any-approle, any-server-gets-the-token".into());
+    let (config, _) = Config::parse(&pattern, &both).unwrap();
+    assert_eq!(config.accepted_risks, AcceptedRisks { no_bindings: true, unverified_ca: true });
+}
+
+#[test]
+fn written_bindings_are_never_ignored() {
+    for lines in [
+        "binding: {path: /a}",
+        "binding.path: /a",
+        "bindnigs: {path: /a}",
+        "  bindings: {path: /a}",
+        "bindings: {path: $UNSET}",
+        "bindings: {paht: /a}",
+        "bindings: {path: /a, enforced: true}",
+        "bindings:\npath: /a",
+    ] {
+        let refusal = reject(&format!("{MINIMAL}{lines}\n")).to_string();
+        assert!(refusal.contains("bindings.path"), "{lines}: {refusal}");
+    }
+}

@@ -3,7 +3,7 @@
 //! Messages repeat no value, and no key that looks like a token.
 
 use super::section::{Context, Location};
-use super::suggest::nearest;
+use super::suggest::{nearest, resembles};
 use super::text::misleading_character;
 use super::tree::{Node, Value, duplicates, join};
 use crate::reference::KEYS;
@@ -28,6 +28,9 @@ fn walk(node: &Node, prefix: &str, cx: &mut Context<'_>) {
             report_misleading_characters(child, &location, cx);
         } else if is_section(&path) {
             walk(child, &path, cx);
+        } else if resembles(&path, "bindings") {
+            let text = "is an unknown key, so its bindings would not apply: write bindings.path at the top of the file";
+            cx.problem(&location, text);
         } else if let Some(misleading_character) = misleading_character(key) {
             cx.warn(&location, format!("is an unknown key and is ignored; it {misleading_character}"));
         } else if !cx.has_enough_warnings() {

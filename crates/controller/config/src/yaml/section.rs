@@ -50,6 +50,10 @@ impl<'a> Context<'a> {
         add_diagnostic(&mut self.warnings, self.yaml, location, text.into());
     }
 
+    pub(crate) fn variable(&self, name: &str) -> Option<String> {
+        (self.env)(name)
+    }
+
     /// Whether further warnings are dropped.
     pub(crate) fn has_enough_warnings(&self) -> bool {
         self.warnings.len() > MAX_DIAGNOSTICS

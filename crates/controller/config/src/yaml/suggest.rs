@@ -16,6 +16,13 @@ pub(crate) fn nearest<'c>(key: &str, candidates: impl Iterator<Item = &'c str>) 
     })
 }
 
+/// Whether a part of the full `key` is `name`, or a misspelling of it.
+pub(crate) fn resembles(key: &str, name: &str) -> bool {
+    const TYPOS_MAX: usize = 2;
+
+    key.to_lowercase().split('.').any(|part| part.len() <= 2 * name.len() && osa_distance(part, name) <= TYPOS_MAX)
+}
+
 fn last(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }

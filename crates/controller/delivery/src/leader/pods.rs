@@ -221,6 +221,7 @@ impl Pods {
                 phase: Phase::Unknown,
                 ips: Vec::new(),
                 login: None,
+                has_identity: false,
                 has_keep: false,
                 runs_to_completion: false,
                 oversight: None,

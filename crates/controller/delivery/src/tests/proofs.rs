@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::env::{TestEnv, broken, status};
 use super::fixtures::{pod, token_of};
 use domain::binding::{Binding, Bindings, Pattern, RolePattern, Rules};
+use domain::pod::Pod;
 use domain::proof::{Proof, TokenError};
 
 const IP: &str = "10.9.0.1";
@@ -46,6 +47,17 @@ async fn vault_is_asked_only_after_a_sufficient_proof() {
         env.apply(&pod("web", IP)).await;
         env.advance(20).await;
         assert_eq!((env.wraps(), env.announced("PodNotProven") == 0), (usize::from(served), served), "{proof:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_with_the_identity_volume_needs_a_proof_without_a_binding() {
+    let unverifiable = Proof::Invalid(TokenError::Unverifiable("404".into()));
+    for (proof, served) in [(own(), true), (Proof::None, false), (unverifiable, false)] {
+        let env = started(Rules::Open, proof.clone());
+        env.apply(&Pod { has_identity: true, ..pod("web", IP) }).await;
+        env.advance(20).await;
+        assert_eq!(env.wraps(), usize::from(served), "{proof:?}");
     }
 }
 

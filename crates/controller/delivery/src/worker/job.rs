@@ -21,6 +21,7 @@ pub(crate) struct Job {
     pub(crate) service_account: Arc<str>,
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) host_network: bool,
+    pub(crate) has_identity: bool,
     /// How long the instance had been running at `made_at`.
     pub(crate) waited: Duration,
     pub(crate) made_at: Instant,
@@ -36,6 +37,7 @@ impl Job {
             service_account: pod.service_account.clone(),
             addresses: pod.ips.clone(),
             host_network: pod.host_network,
+            has_identity: pod.has_identity,
             waited,
             made_at: Instant::now(),
         }

@@ -100,7 +100,7 @@ pub(crate) async fn attempt(
     let rules = ctx.ports.rules.borrow().clone();
     let terms = rules.terms(&job.pod.namespace, &job.service_account, &job.role, &job.addresses);
     let Some(terms) = terms else { return AttemptEnd::NotBound.into() };
-    if let Err(error) = proofs::check(ctx, job, progress, connection.proof(), terms.needs_proof) {
+    if let Err(error) = proofs::check(ctx, job, progress, connection.proof(), terms.needs_proof || job.has_identity) {
         return AttemptEnd::NotProven(error).into();
     }
 

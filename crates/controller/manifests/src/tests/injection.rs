@@ -12,7 +12,8 @@ fn policies(flags: &Flags) -> Vec<String> {
 
 #[test]
 fn flags_choose_the_policies() {
-    let validating = ["v1 ValidatingAdmissionPolicy", "v1 ValidatingAdmissionPolicyBinding"];
+    let validating = ["", "Binding", "", "Binding", "Binding", "", "Binding"]
+        .map(|end| format!("v1 ValidatingAdmissionPolicy{end}"));
     for (_, profile) in Profile::ALL.into_iter().filter(|(_, profile)| profile.has_base()) {
         assert_eq!(policies(&flags(profile)), [""; 0]);
         assert_eq!(policies(&Flags { validation: true, ..flags(profile) }), validating);

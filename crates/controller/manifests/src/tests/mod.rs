@@ -77,6 +77,7 @@ fn the_controller_accepts_every_configuration() {
         let warnings: Vec<String> = warnings.iter().map(ToString::to_string).collect();
         assert_eq!(warnings, Vec::<String>::new(), "{profile:?}");
         assert_eq!(config.kubernetes.service, "kubernetes-vault", "{profile:?}");
+        assert!(config.required_bindings().is_ok_and(|files| files.is_none_or(|files| files.enforce)), "{profile:?}");
     }
 }
 
@@ -96,7 +97,7 @@ fn bindings_are_mounted_and_can_be_used() {
         let file = configuration["data"]["kubernetes-vault.yml"].as_str().unwrap();
         let file: Value = serde_yaml::from_str(file).unwrap();
         assert_eq!(file["bindings"]["path"], named(&pod["containers"][0]["volumeMounts"])["mountPath"], "{profile:?}");
-        assert_eq!(file["bindings"]["enforce"], false, "{profile:?}");
+        assert!(file["bindings"]["enforce"].is_null(), "{profile:?}");
 
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("teams.yaml");
@@ -160,17 +161,26 @@ fn no_profile_may_read_a_secret_or_change_a_pod() {
                 let reads = ["get", "list", "watch"];
                 let writes = list("verbs").into_iter().any(|verb| !reads.contains(&verb));
                 let is_own_ca = list("resources") == ["configmaps"] && list("resourceNames") == ["kubernetes-vault-ca"];
-                assert!(!writes || list("resources") == ["events"] || is_own_ca, "{profile:?}: {rule:?}");
+                assert!(
+                    !writes || matches!(list("resources")[..], ["events" | "tokenreviews"]) || is_own_ca,
+                    "{profile:?}: {rule:?}"
+                );
             }
         }
     }
 }
 
+fn cluster_resources(objects: &[Value]) -> Vec<&str> {
+    let roles = objects.iter().filter(|object| object["kind"] == "ClusterRole");
+    let rules = roles.flat_map(|role| role["rules"].as_sequence().unwrap());
+    rules.map(|rule| rule["resources"][0].as_str().unwrap()).collect()
+}
+
 #[test]
-fn one_namespace_needs_no_cluster_role() {
+fn one_namespace_needs_no_pods_of_others() {
     for profile in [Profile::QuickStart, Profile::Replicated, Profile::Production, Profile::ExternalCa] {
         let plain = objects(&text(&Flags { watch_namespace: given("Team-A"), ..flags(profile) }));
-        assert!(object(&plain, "ClusterRole").is_none() && object(&plain, "ClusterRoleBinding").is_none());
+        assert_eq!(cluster_resources(&plain), ["tokenreviews"]);
 
         let binding = plain
             .iter()
@@ -180,7 +190,7 @@ fn one_namespace_needs_no_cluster_role() {
         assert_eq!(binding["subjects"][0]["namespace"], "kubernetes-vault");
 
         let matching = objects(&text(&Flags { watch_namespace: given("~^a$"), ..flags(profile) }));
-        assert!(object(&matching, "ClusterRole").is_some());
+        assert!(cluster_resources(&matching).contains(&"pods"));
     }
 }
 
@@ -208,7 +218,7 @@ fn existing_namespaces_are_not_changed() {
     for flags in [own, flags(Profile::OneNamespace), Flags { namespace: given("b"), ..flags(Profile::OneNamespace) }] {
         let objects = objects(&text(&flags));
         assert!(object(&objects, "Namespace").is_none());
-        assert!(object(&objects, "ClusterRole").is_none());
+        assert_eq!(object(&objects, "ClusterRole").is_none(), flags.profile == Some(Profile::OneNamespace));
     }
 
     let objects = objects(&text(&Flags { namespace: given("vault"), ..flags(Profile::Production) }));

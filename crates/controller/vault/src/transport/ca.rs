@@ -53,7 +53,12 @@ pub(crate) async fn load(
 
             let tls = client_config(&Trust::AnyServer, &options.tls)?;
             let client = Client::new(url, options.namespace.as_deref(), Some(tls), proxies)?.naming(&options.tls);
-            of_mounts(&client, CA_BACKENDS, mounts, fingerprints).await.map(Some)
+            let bundle = of_mounts(&client, CA_BACKENDS, mounts, fingerprints).await?;
+
+            if fingerprints.is_empty() && options.tls.needs_fingerprint {
+                return Err(FatalError::NoFingerprint { found: self::fingerprints(&bundle) }.into());
+            }
+            Ok(Some(bundle))
         }
     }
 }

@@ -58,7 +58,7 @@ fn each_error_names_its_line() {
     for (yaml, expected) in [
         ("", "a.yaml: has no key \"bindings\""),
         ("bindings:\n", "a.yaml:1: bindings must be a list"),
-        ("bindings: []\n", "DIR: no bindings. To let"),
+        ("bindings: []\n", "DIR: no bindings. Add a"),
         ("binding: []\n", "a.yaml:1: binding is an unknown key"),
         ("bindings:\n\t- name: a\n", "a.yaml:2: is indented with a tab"),
         (&GOOD.replace("namespaces", "namespace"), "a.yaml:2: namespace is an unknown key"),

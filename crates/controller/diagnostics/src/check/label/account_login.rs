@@ -12,13 +12,14 @@ pub fn of_dry_run(namespace: &str, dry_run: &DryRun) -> Option<Finding> {
         DryRun::Accepted(Label { has_init_container: true, .. }) => {
             format!("the mutating policy changes pods with the label vault-role in {namespace}")
         }
-        DryRun::Accepted(_) => format!(
+        DryRun::Refused { policy, message } if policy.ends_with("-validation") => {
+            format!("the validating policy {policy} refuses pods with the label vault-role in {namespace}: {message}")
+        }
+        // The policy for workloads refuses such a pod only for this reason.
+        DryRun::Accepted(_) | DryRun::Refused { .. } => format!(
             "the service account login is off in {namespace}: a pod with the label vault-role gets no secrets without \
              serviceAccountLogin.enabled"
         ),
-        DryRun::Refused { policy, message } => {
-            format!("the validating policy {policy} refuses pods with the label vault-role in {namespace}: {message}")
-        }
         DryRun::Failed(_) => return None,
     };
     Some(Finding::ok(Group::Kubernetes, cause))

@@ -1,0 +1,46 @@
+{{- /* The policies that see the objects of others: docs/annotations.md. */ -}}
+{{- $login := .Values.serviceAccountLogin -}}
+{{- $hasApproles := include "kubernetes-vault.validates" . -}}
+{{- if or $hasApproles $login.enabled -}}
+{{- /* Before the lookups below, which fail without that API. */ -}}
+{{- include "kubernetes-vault.needsValidatingPolicies" (list . (empty $hasApproles | ternary "serviceAccountLogin.enabled" "injection.validation.enabled")) -}}
+{{- $ignores := eq .Values.injection.missingLabel "ignore" -}}
+{{- $off := compact (list (and (not $hasApproles) "vault-approle") (and (not $login.enabled) "vault-role")) -}}
+{{- $restarts := .Values.restarts.enabled -}}
+{{- $settings := dict
+  "ignoresReferences" $ignores
+  "loginsOff" $off
+  "loginsOfOthers" (.Values.injection.loginsOfOthers | default list)
+  "restartsFor" (compact (list (and $restarts "vault-approle") (and $restarts $login.rolesHaveAudience "vault-role"))) -}}
+
+{{- include "kubernetes-vault.workloadPolicy" (dict
+  "root" .
+  "name" "workloads"
+  "files" (list "injection/workloads.yaml")
+  "action" "Deny"
+  "skipsPodsAt" "*"
+  "labels" $off
+  "seesLabelledPodsAt" "CREATE"
+  "settings" (merge (dict "refuses" true) $settings)) -}}
+
+{{- if not $ignores -}}
+{{- include "kubernetes-vault.workloadPolicy" (dict
+  "root" .
+  "name" "warnings"
+  "files" (list "injection/workloads.yaml" "policies/advice.yaml")
+  "action" "Warn"
+  "skipsPodsAt" "UPDATE"
+  "labels" (list "vault-approle" "vault-role")
+  "seesLabelledPodsAt" "UPDATE"
+  "settings" (set (deepCopy $settings) "refuses" false)) -}}
+
+{{- include "kubernetes-vault.policy" (dict
+  "root" .
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" "helm-objects"
+  "files" (list "injection/helm-objects.yaml")
+  "binding" (dict "validationActions" (list "Deny"))
+  "settings" dict) -}}
+{{- end -}}
+{{- end }}

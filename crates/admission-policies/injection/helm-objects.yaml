@@ -1,0 +1,50 @@
+# The spec of the ValidatingAdmissionPolicy that refuses a Secret or ConfigMap from Helm with its first reference, unless it
+# is marked: docs/helm-charts.md. A workload does not show that it reads a reference from there, and so needs our label.
+# The source is in crates/admission-policies/injection/, and the chart has a generated copy.
+#
+# The chart and the command put the setting `watched` in front of the variables. It sees the objects of others, so its own
+# failure blocks nothing. It uses only the CEL of Kubernetes 1.30.
+failurePolicy: Ignore
+# With the API server's defaults: otherwise each server-side apply counts as a change.
+matchConstraints:
+  matchPolicy: Equivalent
+  namespaceSelector: {}
+  objectSelector:
+    matchLabels: {app.kubernetes.io/managed-by: Helm}
+  resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [configmaps, secrets], scope: "*"}
+variables:
+  - name: annotations
+    expression: dyn(object).metadata.?annotations.orValue({})
+  - name: isExempt
+    expression: |-
+      !variables.watched || size(dyn(object).metadata.?ownerReferences.orValue([])) > 0 ||
+      [variables.annotations, dyn(namespaceObject).metadata.?annotations.orValue({})].exists(annotations,
+        annotations[?'pod.boostport.com/vault-references'].orValue('') == 'allowed') ||
+      variables.annotations[?'pod.boostport.com/vault-unresolved-references'].orValue('') == 'ignore' ||
+      variables.annotations.exists(key, key.startsWith('vault.security.banzaicloud.io/') || key.contains('.bank-vaults.io/'))
+  # CEL cannot decode base64, so these patterns match it. Base64 writes three bytes as four characters, so a byte has three forms.
+  #
+  # `vault:` at the start of a value, or `${vault:` at each of the three offsets, then a letter, `_` or `~`, and what follows.
+  - name: starts
+    expression: "'(^dmF1bHQ6[Q-Za-f]|JHt2YXVsdDp|.[CSiy]R7dmF1bHQ6[Q-Za-f]|...ke3ZhdWx0O[k-n]).{0,400}'"
+  # All up to the first `#` or `}`. Other programs also have `${vault:...}`, but without `#`.
+  - name: upToKey
+    expression: "'^(....)+?(I[w-z0-9+/]|f[Q-Za-f]|.[CSiy][M-P]|.[HXn3][0-3]|..[AEIMQUYcgkosw048]j|..[BFJNRVZdhlptx159]9)'"
+  - name: endsWithHash
+    expression: "'^(....)+(I.|.[CSiy][M-P]|...j)$'"
+  # The new object has a reference, and the old one has none. A search without a pattern comes first, because it is faster.
+  - name: bringsReference
+    expression: |-
+      [0, 1].all(i, [[dyn(object), dyn(oldObject)][i]].exists(one, one != null && one.?data.orValue({}).exists(key,
+        [one.data[key]].exists(value, request.kind.kind == 'Secret'
+          ? (value.contains('dmF1bHQ6') || value.contains('2YXVsdDp') || value.contains('e3ZhdWx0O')) &&
+              value.findAll(variables.starts).exists(text, text.find(variables.upToKey).matches(variables.endsWithHash))
+          : value.contains('vault:') && value.matches(r'(^|\$\{)vault:[A-Za-z_~][^\s#}]*#')))) == (i == 0))
+validations:
+  - expression: variables.isExempt || !variables.bringsReference
+    messageExpression: |-
+      request.kind.kind + ' ' + request.name + ' has a vault: reference, which becomes the password of a pod without our label. ' +
+      'Repeat the Helm command with --post-renderer kubernetes-vault and its flags, or print the patches of lint again. If each ' +
+      'pod that reads it has the label, or another program resolves it, give the ' + request.kind.kind + ' or its Namespace the ' +
+      'annotation pod.boostport.com/vault-references: allowed. See docs/helm-charts.md'
