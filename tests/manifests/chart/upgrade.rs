@@ -91,6 +91,10 @@ fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
             vault.retain(|key, value| key != "tls" || value["required"] != false);
         }
 
+        if let Some(restarts) = file["restarts"].as_object_mut() {
+            restarts.entry("rollouts").or_insert(false.into());
+        }
+
         let pod = &object["spec"]["template"]["spec"];
         let parts = [&file, &object["rules"], &object["spec"]["replicas"], &pod["volumes"], &pod["affinity"]];
         Ok(parts.into_iter().cloned().collect())

@@ -147,17 +147,14 @@ impl<'a> Release<'a> {
     /// Uninstalls it, and deletes the validating policy as docs/annotations.md says.
     pub(crate) async fn remove(&self) -> Result<()> {
         self.uninstall().await?;
-        let name = format!("{}-kubernetes-vault-validation", self.name);
         let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
-        self.bed
-            .kubectl(&["delete", "--ignore-not-found", kinds, &name, &name.replace("-validation", "-role-validation")])
-            .await?;
+        self.bed.kubectl(&["delete", kinds, &format!("--selector=app.kubernetes.io/instance={}", self.name)]).await?;
 
         // The API server notices that within a second.
         poll_until("the removal of the policies", LIMIT, || async {
             Ok(match dry_run(self.bed, &self.namespace, &pod(&[], json!({}))).await? {
                 Ok(stored) => stored["spec"]["initContainers"].is_null(),
-                Err(message) => !message.contains(&name),
+                Err(message) => !message.contains(&format!("ValidatingAdmissionPolicy '{}-", self.name)),
             }
             .then_some(()))
         })

@@ -14,7 +14,7 @@ const REFERENCE: &str = "vault:secret/a#b";
 type Options<'a> = &'a [(&'a str, &'a str)];
 
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
-    with_release(bed, "refusals", &[], async |release| {
+    with_release(bed, "refusals", &["--set=calls.enabled=false"], async |release| {
         for (pod, words) in [labels(), annotations(), references(), collisions()].concat() {
             release.refuses(&pod, &[DENIED, words, "See docs/annotations.md"]).await?;
         }

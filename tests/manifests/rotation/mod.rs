@@ -80,7 +80,13 @@ pub(crate) fn workload(kind: &str, template: &Value, mut spec: Value) -> Value {
     json!({"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
 }
 
+/// Some workloads have a fault, as if they were older than the policy that refuses it.
 pub(crate) async fn apply(bed: &Testbed, objects: &[Value]) -> Result<()> {
+    let mut objects = objects.to_vec();
+    for workload in objects.iter_mut().filter(|object| object["spec"]["template"].is_object()) {
+        workload["metadata"]["annotations"]["pod.boostport.com/vault-unresolved-references"] = json!("ignore");
+    }
+
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     bed.kubectl(&["-n", NAMESPACE, "apply", "-f", &file(bed, "rotation.json", &list.to_string())?]).await.map(drop)
 }
