@@ -7,8 +7,7 @@ use_prebuilt_servers() {
     local programs directories
     export KV_KUBERNETES=${KV_KUBERNETES:-prebuilt}
     if [[ $KV_KUBERNETES =~ ^(prebuilt|download)$ || ${1:-} == --demo ]]; then
-        # A kubelet of 1.34 gives variables wrong values.
-        export KV_ETCD=${KV_ETCD:-prebuilt} KV_OLDEST_KUBELET=35
+        export KV_ETCD=${KV_ETCD:-prebuilt}
     fi
     if [[ -n ${KV_TESTBED_BIN:-} ]]; then
         programs=$("$KV_TESTBED_BIN" build --print --helm)

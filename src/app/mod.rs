@@ -50,7 +50,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let metrics = Arc::new(Metrics::new(clock.clone())?);
     let tasks = Tasks::default();
 
-    let rules = bindings::start(config.required_bindings()?, &config.vault.wrapping_ttl, &metrics, &tasks)?;
+    let (files, serves_mirror_pods) = (config.required_bindings()?, config.accepted_risks.no_bindings);
+    let rules = bindings::start(files, &config.vault.wrapping_ttl, serves_mirror_pods, &metrics, &tasks)?;
     let kube = client::connect().await?;
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(updates);

@@ -92,7 +92,7 @@ fn main() -> ExitCode {
             }
 
             let pool = match needs {
-                Needs::ApiServer => return runner.add(case.name, api_servers, Access::Exclusive, function),
+                Needs::ApiServer => api_servers,
                 Needs::Cluster | Needs::OpenBao => with_nodes,
                 Needs::Java => with_java,
                 Needs::Argo => with_argo,

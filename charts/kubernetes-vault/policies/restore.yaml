@@ -22,7 +22,8 @@ mutations:
       expression: |-
         !variables.watched ? [] :
         variables.emptied.map(e, JSONPatch{op: 'add', path: e.path + '/valueFrom/fileKeyRef', value: {
-          'volumeName': dyn('vault-env'), 'path': dyn(e.container + '.env'), 'key': dyn(e.key), 'optional': dyn(e.key != e.name)
+          'volumeName': dyn('vault-env'), 'path': dyn(e.key == 'VAULT_NEEDS_KUBELET_1_35' ? 'kubelet' : e.container + '.env'),
+          'key': dyn(e.key), 'optional': dyn(e.key != e.name)
         }}) +
         object.spec.initContainers.transformList(i, c, variables.restartsInPlace && c.name == 'vault-keep',
           JSONPatch{op: 'add', path: '/spec/initContainers/' + string(i) + '/restartPolicyRules', value: [

@@ -23,6 +23,15 @@
   "seesLabelledPodsAt" "CREATE"
   "settings" (merge (dict "refuses" true) $settings)) -}}
 
+{{- include "kubernetes-vault.policy" (dict
+  "root" .
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" "tokens"
+  "files" (list "policies/tokens.yaml")
+  "binding" (dict "validationActions" (list "Deny"))
+  "settings" dict) -}}
+
 {{- if not $ignores -}}
 {{- include "kubernetes-vault.workloadPolicy" (dict
   "root" .

@@ -19,12 +19,14 @@ use util::files::POLL_INTERVAL;
 pub(super) fn start(
     files: Option<&BindingFiles>,
     wrapping_ttl: &WrappingTtl,
+    serves_mirror_pods: bool,
     metrics: &Arc<Metrics>,
     tasks: &Tasks,
 ) -> Result<RulesReceiver, BindingsError> {
     let Some(files) = files.cloned() else {
         tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
-        return Ok(watch::Sender::new(Arc::default()).subscribe());
+        let rules = if serves_mirror_pods { Rules::Open } else { Rules::OpenWithoutMirrorPods };
+        return Ok(watch::Sender::new(Arc::new(rules)).subscribe());
     };
 
     let loader = Loader { seen: files.read(), files, wrapping_ttl: wrapping_ttl.clone() };

@@ -59,7 +59,10 @@ fn policies() -> Result<()> {
 
     for values in [STAGING, "--set=watchNamespace=shop"] {
         let found = policies(&[values])?;
-        ensure!(found == ["helm-objects", "injection", "restore", "validation", "warnings", "workloads"], "{found:?}");
+        ensure!(
+            found == ["helm-objects", "injection", "restore", "tokens", "validation", "warnings", "workloads"],
+            "{found:?}"
+        );
     }
 
     let found = policies(&[STAGING, "--set=injection.missingLabel=ignore"])?;

@@ -1,4 +1,4 @@
-//! What the chart's controller does and says while Vault's nodes are sealed, or issue no certificate.
+//! What the chart's controller does and says while Vault's nodes are sealed or issue no certificate, or it can verify no token.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use crate::helpers::shell::Shell;
 testbed::cases! {
     #[slow] Cluster: controller_explains_and_avoids_sealed_nodes = sealed_nodes,
     #[slow] Cluster: check_finds_an_expired_certificate = expired_certificate,
+    #[slow] Cluster: controller_is_unready_while_it_can_verify_no_token = unverifiable_tokens,
 }
 
 const PEER_ROLE: &str = "kubernetes-vault-pki/roles/kubernetes-vault-peer";
@@ -82,6 +83,27 @@ async fn expired_certificate(bed: &Testbed) -> Result<()> {
         Ok(())
     };
     result.await.and(remove_release(bed).await)
+}
+
+async fn unverifiable_tokens(bed: &Testbed) -> Result<()> {
+    const KEYS: &str = "system:service-account-issuer-discovery";
+    let shell = Shell::new(bed, false)?;
+    let grant_keys =
+        format!("kubectl create clusterrolebinding {KEYS} --clusterrole={KEYS} --group=system:serviceaccounts");
+
+    shell.one(&format!("{SET_UP} && kubectl delete clusterrolebinding {KEYS}")).await?;
+    let is_unready = async {
+        shell.one(&format!("{INSTALL} --set vault.addr=$VAULT_ADDR,rbac.tokenReview=false")).await?;
+        poll_until("the cause in the log", LIMIT, || async {
+            let log = shell.one("kubectl -n kubernetes-vault logs kubernetes-vault-0").await.unwrap_or_default();
+            Ok(log.contains("no pod could authenticate").then_some(()))
+        })
+        .await?;
+        shell.one(&format!("! {ROLLOUT} --timeout=8s")).await
+    };
+
+    let result = is_unready.await.and(shell.one(&format!("{grant_keys} && {ROLLOUT}")).await);
+    result.and(remove_release(bed).await)
 }
 
 /// Repeats a command of the controller until it fails with these words. Returns its output as one line.

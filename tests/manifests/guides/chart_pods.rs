@@ -5,7 +5,6 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::commands::as_variable;
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::shell::Shell;
@@ -23,15 +22,16 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
         pod("resolved", &[("resolve", "secret/db"), ("keep", "true"), ("refresh-interval", "1s")]),
         pod("refused", &[]),
         pod("warned", &[("unresolved-references", "warn")]),
+        on_old_node(33),
+        on_old_node(34),
     ];
     let items = [&[secret][..], &pods].concat();
     let path = file(bed, "chart.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
     shell.one(&format!("vault kv put secret/shop/web/db password=one && kubectl -n shop create -f '{path}'")).await?;
 
-    let variable = as_variable(bed, "one");
-    wait_for_log(bed, "resolved", &format!("{variable} it's password: \"one\"\n")).await?;
+    wait_for_log(bed, "resolved", "one it's password: \"one\"\n").await?;
     shell.one("vault kv put secret/shop/web/db password='\"two'").await?;
-    wait_for_log(bed, "resolved", &format!("{variable} it's password: \"\\\"two\"\n")).await?;
+    wait_for_log(bed, "resolved", "one it's password: \"\\\"two\"\n").await?;
 
     let remedy = "`pod.boostport.com/vault-resolve: secret/db`";
     for pod in ["refused", "warned"] {
@@ -43,12 +43,23 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
         .await?;
     }
 
-    let explain =
-        "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod shop/refused";
-    poll_until("the cause in explain", LIMIT, || async {
-        Ok(shell.one(&format!("{explain} || true")).await?.contains("cannot be resolved").then_some(()))
-    })
-    .await
+    let explain = "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod";
+    for (pod, words) in
+        [("refused", "cannot be resolved"), ("on-33", "Upgrade the node"), ("on-34", "Upgrade the node")]
+    {
+        poll_until(words, LIMIT, || async {
+            Ok(shell.one(&format!("{explain} shop/{pod} || true")).await?.contains(words).then_some(()))
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// The kubelet of 1.33 would give `PASSWORD` no value, and that of 1.34 one in quotes.
+fn on_old_node(minor: u32) -> Value {
+    let mut pod = pod(&format!("on-{minor}"), &[("resolve", "secret/db")]);
+    pod["metadata"]["annotations"]["testbed/kubelet-minor"] = json!(minor.to_string());
+    pod
 }
 
 fn pod(name: &str, options: &[(&str, &str)]) -> Value {

@@ -2,7 +2,6 @@
 //! uninstall. Each case starts and ends with an empty cluster and an empty Vault.
 
 use anyhow::{Context as _, Result, ensure};
-use diagnostics::check::kubelets::VARIABLES_SINCE_MINOR;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
@@ -79,8 +78,8 @@ async fn readme(bed: &Testbed) -> Result<()> {
     shell.all(&steps("README.md", "install")?).await?;
 
     let printed = shell.all(&steps("README.md", "application")?).await?;
-    let password = format!("The password is {}", as_variable(bed, "swordfish"));
-    ensure!(printed.contains(&password), "the pod has no password:\n{printed}");
+    let password = "The password is swordfish";
+    ensure!(printed.contains(password), "the pod has no password:\n{printed}");
 
     variable_and_file(bed, &shell).await?;
     chart_pods::run(bed, &shell).await?;
@@ -96,23 +95,17 @@ async fn readme(bed: &Testbed) -> Result<()> {
     nothing_is_left(&shell).await
 }
 
-/// Why the docs offer no variables on Kubernetes 1.34: its kubelet keeps the quotes.
-pub(crate) fn as_variable(bed: &Testbed, value: &str) -> String {
-    if bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR) { value.to_owned() } else { format!("'{value}'") }
-}
-
 /// A Deployment whose file follows its secret. `make versions` relies on this.
 async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.all(&steps("docs/first-secret.md", "variable-and-file")?).await?;
     let pod = shell.one("kubectl -n shop get pod -o jsonpath='{.items[0].metadata.name}'").await?;
     for file in ["first", "second"] {
-        let line = format!("variable: {}, file: {file}\n", as_variable(bed, "first"));
+        let line = format!("variable: first, file: {file}\n");
         poll_until(&line, LIMIT, || async { Ok(bed.logs("shop", &pod, "web")?.contains(&line).then_some(())) }).await?;
     }
 
     let checked = shell.one("kubernetes-vault check --injection -n shop").await?;
-    let is_old = !bed.kubelet_is_at_least(VARIABLES_SINCE_MINOR);
-    ensure!(checked.contains("node-1") == is_old, "check must name exactly the old nodes:\n{checked}");
+    ensure!(!checked.contains("node-1"), "check names a node that is new enough:\n{checked}");
     Ok(())
 }
 

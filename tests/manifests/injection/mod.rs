@@ -25,6 +25,7 @@ mod restore;
 mod rollouts;
 mod security_context;
 mod service_account;
+mod tokens;
 mod tools;
 mod upgrade;
 
@@ -54,6 +55,7 @@ testbed::cases! {
     #[newer] ApiServer: injection_lets_a_faulty_workload_go_on = old_faults::go_on,
     #[newer] ApiServer: injection_refuses_an_unmarked_secret_from_helm = helm_objects::refused,
     #[gate] ApiServer: injection_refuses_each_slip_with_each_tool = tools::refuse_slips,
+    ApiServer: injection_limits_the_lifetime_of_tokens = tokens::limited,
     ApiServer: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
     ApiServer: injection_gives_no_root_on_openshift = security_context::on_openshift,
     ApiServer: injection_takes_a_security_context = security_context::from_values,

@@ -264,7 +264,7 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
 
     let log_in = "vault write auth/kubernetes-vault-jwt/login role=applications jwt=$KEPT";
     shell
-        .one("KEPT=$(kubectl -n shop create token web --duration=8760h --audience=kubernetes-vault-applications)")
+        .one("KEPT=$(kubectl -n shop create token web --duration=120h --audience=kubernetes-vault-applications)")
         .await?;
     shell.one(log_in).await?;
     shell.all(&steps(RECOVERY, "disable-entity")?).await?;

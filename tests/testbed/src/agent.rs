@@ -41,6 +41,7 @@ use tokio::task::AbortHandle;
 pub(crate) use container::CONTAINER_ARG;
 pub(crate) use context::AgentOptions;
 use context::{Command, ContainerEntry, Context, Entry};
+pub(crate) use env_file::{FEATURE_SINCE_MINOR, QUOTES_SINCE_MINOR};
 pub use images::{Image, Images};
 use pod::PodTask;
 pub(crate) use root::become_container;

@@ -77,9 +77,6 @@ struct ClusterArgs {
     /// The number of nodes.
     #[arg(long, default_value_t = 1)]
     nodes: u8,
-    /// Let the nodes act as a kubelet of at least this minor version, such as 35, also with an older API server.
-    #[arg(long, value_name = "MINOR", default_value_t = 0)]
-    oldest_kubelet: u32,
 }
 
 fn main() -> ExitCode {
@@ -127,7 +124,7 @@ fn run(command: Command) -> Result<ExitCode> {
 impl ClusterArgs {
     fn builder(&self) -> Result<Builder> {
         let vault = VaultOptions { tls: self.vault_tls, ..VaultOptions::default() };
-        let mut builder = Testbed::builder().nodes(self.nodes).oldest_kubelet(self.oldest_kubelet).vault(vault);
+        let mut builder = Testbed::builder().nodes(self.nodes).vault(vault);
         for image in &self.images {
             let (name, path) = image.split_once('=').with_context(|| format!("--image {image}: not NAME=PATH"))?;
             // Keeps symbolic links: a multi-call binary needs the name by which it is called.

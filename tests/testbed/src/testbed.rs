@@ -10,7 +10,10 @@ use anyhow::{Context as _, Result, ensure};
 use kube::Client;
 use tokio::process::Command;
 
-use crate::agent::{AgentOptions, Image, Images, KUBELET_RESTART_BASE, KUBELET_VOLUME_REFRESH, NodeAgent, agent_of};
+use crate::agent::{
+    AgentOptions, FEATURE_SINCE_MINOR, Image, Images, KUBELET_RESTART_BASE, KUBELET_VOLUME_REFRESH, NodeAgent,
+    QUOTES_SINCE_MINOR, agent_of,
+};
 use crate::control_plane::{API_PORT, ControlPlane, ControlPlaneOptions};
 use crate::network;
 use crate::sandbox;
@@ -22,7 +25,6 @@ pub struct Builder {
     images: Images,
     vault: Option<VaultOptions>,
     nodes: u8,
-    oldest_kubelet: u32,
     control_plane: ControlPlaneOptions,
     restart_base: Duration,
     ipv6: bool,
@@ -47,7 +49,6 @@ impl Default for Builder {
             images: Images::default(),
             vault: Some(VaultOptions::default()),
             nodes: 1,
-            oldest_kubelet: std::env::var("KV_OLDEST_KUBELET").ok().and_then(|minor| minor.parse().ok()).unwrap_or(0),
             control_plane: ControlPlaneOptions::default(),
             restart_base: KUBELET_RESTART_BASE,
             ipv6: false,
@@ -82,13 +83,6 @@ impl Builder {
     #[must_use]
     pub fn nodes(mut self, nodes: u8) -> Self {
         self.nodes = nodes;
-        self
-    }
-
-    /// The nodes act as a kubelet of at least this minor version. Default: `KV_OLDEST_KUBELET`, or that of the API server.
-    #[must_use]
-    pub fn oldest_kubelet(mut self, minor_version: u32) -> Self {
-        self.oldest_kubelet = minor_version;
         self
     }
 
@@ -162,7 +156,9 @@ impl Builder {
         let (control_plane, vault) = tokio::try_join!(plane, vault)?;
         let client = control_plane.client(&control_plane.kubeconfig()).await?;
 
-        let kubelet_minor = control_plane.minor_version().max(self.oldest_kubelet);
+        // The only prebuilt API server may be 1.34, whose own kubelet starts no container with one of our variables.
+        let minor = control_plane.minor_version();
+        let kubelet_minor = if minor == FEATURE_SINCE_MINOR { QUOTES_SINCE_MINOR } else { minor };
         let mut testbed = Testbed { control_plane, vault, nodes: Vec::new(), kubelet_minor, client, directory };
         for index in 0..self.nodes {
             testbed.start_node(&self, number, index, &kubelets).await?;

@@ -7,7 +7,7 @@
   - name: logsIn
     expression: "!(variables.credentials in ['secret-id', 'wrapped-secret-id'])"
   - name: volumeNames
-    expression: "['vault-credentials'] + variables.login.volumeNames + ['vault-secrets', 'vault-env']"
+    expression: "['vault-credentials'] + variables.login.volumeNames + ['vault-secrets', 'vault-env', 'vault-kubelet']"
   # A workload may define these, because Kubernetes refuses a pod template that mounts a volume that it lacks.
   - name: placeholders
     expression: |-
@@ -29,6 +29,23 @@
         (variables.hasFiles ? [['vault-secrets', string(variables.secretsPath)]] : [])
       ).filter(mount, !c.mounts.exists(own, own.name == mount[0]))
         .map(mount, {'name': dyn(mount[0]), 'mountPath': dyn(mount[1]), 'readOnly': dyn(true)}))
+  # A kubelet without the feature EnvFiles gives a fileKeyRef an empty value, and that of 1.34 keeps our quotes. Neither finds
+  # this variable: see init/src/secrets/write_files/env_file.rs. A mount needs its value, so the container does not start there.
+  - name: kubeletCheck
+    expression: |-
+      {
+        'variable': dyn({'name': dyn('VAULT_NEEDS_KUBELET_1_35'), 'valueFrom': dyn({
+          'fileKeyRef': {'volumeName': 'vault-env', 'path': 'kubelet', 'key': 'VAULT_NEEDS_KUBELET_1_35'}
+        })}),
+        'mount': dyn({
+          'name': dyn('vault-kubelet'), 'mountPath': dyn('/.vault-kubelet'), 'readOnly': dyn(true),
+          'subPathExpr': dyn('$(VAULT_NEEDS_KUBELET_1_35)')
+        })
+      }
+  - name: checksKubelet
+    expression: |-
+      variables.allReferences.transformList(i, references, size(references) > 0 ||
+        variables.resolves && variables.keyRefs[i].exists(ref, ref.object in variables.resolved))
   # In memory, so that no secret reaches a disk. During an update, a volume has the old and the new secrets.
   - name: volumes
     expression: |-
@@ -36,6 +53,7 @@
       variables.loginVolumes +
       ((variables.hasFiles ? ['vault-secrets'] : []) + (variables.hasEnvVolume ? ['vault-env'] : []) + variables.copies)
         .map(name, {'name': dyn(name), 'emptyDir': dyn({'medium': 'Memory', 'sizeLimit': '32Mi'})}) +
+      (true in variables.checksKubelet ? [{'name': dyn('vault-kubelet'), 'emptyDir': dyn({'medium': 'Memory', 'sizeLimit': '1Mi'})}] : []) +
       variables.objectSources
   - name: pullSecrets
     expression: |-
@@ -318,5 +336,10 @@
         // A mounted Secret or ConfigMap is always read-only.
         c.mounts.transformList(j, m, m.name in variables.copies,
           [dyn('add'), dyn(c.path + '/volumeMounts/' + string(j) + '/readOnly'), dyn(true)]) +
-        (size(c.mounts) == 0 && size(variables.newMounts[i]) > 0 ? [[dyn('add'), dyn(c.path + '/volumeMounts'), dyn([])]] : []) +
-        variables.newMounts[i].map(mount, [dyn('add'), dyn(c.path + '/volumeMounts/-'), dyn(mount)]))
+        (size(c.mounts) == 0 && (size(variables.newMounts[i]) > 0 || variables.checksKubelet[i])
+          ? [[dyn('add'), dyn(c.path + '/volumeMounts'), dyn([])]] : []) +
+        variables.newMounts[i].map(mount, [dyn('add'), dyn(c.path + '/volumeMounts/-'), dyn(mount)]) +
+        (!variables.checksKubelet[i] ? [] : [
+          [dyn('add'), dyn(c.path + '/env/-'), variables.kubeletCheck.variable],
+          [dyn('add'), dyn(c.path + '/volumeMounts/-'), variables.kubeletCheck.mount]
+        ]))

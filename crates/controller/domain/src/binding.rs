@@ -34,6 +34,8 @@ pub enum Rules {
     /// No bindings are configured: every pod may have every AppRole.
     #[default]
     Open,
+    /// The same, except for mirror pods, which any node can create in any namespace.
+    OpenWithoutMirrorPods,
     /// Bindings are reported and not enforced.
     Tried(Bindings),
     /// Only pods that a binding matches get a `secret_id`.
@@ -116,7 +118,7 @@ impl Rules {
     /// Whether the pods of a service account may have `role`.
     pub fn judge(&self, namespace: &str, service_account: &str, role: &RoleName) -> Judgement<'_> {
         match self {
-            Self::Open => Judgement::Open,
+            Self::Open | Self::OpenWithoutMirrorPods => Judgement::Open,
             Self::Tried(bindings) | Self::Enforced(bindings) => bindings.judge(namespace, service_account, role),
         }
     }
@@ -126,6 +128,10 @@ impl Rules {
         match decide(pod) {
             Decision::Deliver(candidate) if self.is_enforced() && self.is_denied(pod, &candidate.role) => {
                 Decision::Refuse(PodError::not_bound(pod, candidate.role))
+            }
+            // The API server accepts a pod without a service account only if it is a mirror pod.
+            Decision::Deliver(_) if matches!(self, Self::OpenWithoutMirrorPods) && pod.service_account.is_empty() => {
+                Decision::Refuse(PodError::MirrorPod)
             }
             decision => decision,
         }
@@ -195,7 +201,7 @@ impl Rules {
 
     fn all(&self) -> &[Binding] {
         match self {
-            Self::Open => &[],
+            Self::Open | Self::OpenWithoutMirrorPods => &[],
             Self::Tried(bindings) | Self::Enforced(bindings) => &bindings.all,
         }
     }

@@ -200,6 +200,11 @@ pub enum PodError {
     /// do not concern the pod's author.
     #[error("no binding allows {0} to have the AppRole {1}; ask the operator of kubernetes-vault")]
     NotBound(String, RoleName),
+    #[error(
+        "this is a mirror pod, which any node can create; use a DaemonSet, or run the controller without bindings and \
+         with ACCEPT_RISKS=any-pod-gets-any-approle"
+    )]
+    MirrorPod,
 }
 
 impl PodError {

@@ -8,7 +8,8 @@ use super::unserved::ROLE_ID_VARIABLE;
 use diagnostics::explain::ConfigError;
 
 /// Each of the kubelet's errors for a `fileKeyRef` contains one of these.
-const FILE_KEY_REF_ERRORS: [&str; 3] = ["referenced by FileKeyRef", "parse env file", "not found in file"];
+const FILE_KEY_REF_ERRORS: [&str; 4] =
+    ["referenced by FileKeyRef", "parse env file", "not found in file", "missing value for VAULT_NEEDS_KUBELET"];
 
 /// The variables whose value is a reference, as `CONTAINER/VARIABLE`.
 pub(super) fn unreplaced(pod: &Pod) -> Vec<String> {
@@ -165,6 +166,7 @@ mod tests {
         for message in [
             "cannot find the volume \"vault-env\" referenced by FileKeyRef",
             "couldn't parse env file",
+            "missing value for VAULT_NEEDS_KUBELET_1_35",
             "environment variable key \"A\" not found in file \"/app.env\"",
         ] {
             let expected = ConfigError::FileKeyRef { container: "app".to_owned(), message: message.to_owned() };

@@ -10,6 +10,11 @@ const LINE_BYTES_MAX: usize = (64 << 10) - 1;
 /// Linux starts no program with a longer `NAME=value`: its limit is 128 KiB with the final NUL.
 const VARIABLE_BYTES_MAX: usize = (128 << 10) - 1;
 
+/// A container does not start without the variable of this file: see `mutating/3-additions.yaml`. The kubelet of 1.34, which
+/// would keep the quotes of each value, joins the two lines at the backslash, and so does not find it.
+pub(crate) const KUBELET_FILE: &str = "kubelet";
+pub(crate) const KUBELET_CHECK: &str = "FIRST='line' # \\\nVAULT_NEEDS_KUBELET_1_35='true'\n";
+
 pub(crate) fn file_name(container: &str) -> String {
     format!("{container}.env")
 }

@@ -62,6 +62,11 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
         output.add_objects(resolved, current)?;
     }
 
+    if !output.definitions.is_empty() {
+        let content = env_file::KUBELET_CHECK.as_bytes().to_vec().into();
+        output.trees.env.insert(env_file::KUBELET_FILE.to_owned(), File { mode: MODE, content });
+    }
+
     for (name, definitions) in output.definitions {
         let definitions: Vec<&[u8]> = definitions.iter().map(|definition| definition.as_slice()).collect();
         output.trees.env.insert(name, File { mode: MODE, content: definitions.concat().into() });

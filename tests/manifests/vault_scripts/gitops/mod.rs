@@ -12,7 +12,7 @@ use serde_json::Value;
 use support::pages::block;
 use testbed::{Testbed, poll_until};
 
-use crate::guides::commands::{KINDS, WAIT, as_variable};
+use crate::guides::commands::{KINDS, WAIT};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{IN_VAULT, file};
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, shows, steps};
@@ -169,7 +169,7 @@ async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
 
     let pod = shell.one("kubectl -n shop get pod -l app=web -o jsonpath='{.items[0].metadata.name}'").await?;
     poll_until("the password in the application's log", LIMIT, || async {
-        Ok((bed.logs("shop", &pod, "web")?.trim() == as_variable(bed, "correct-horse")).then_some(()))
+        Ok((bed.logs("shop", &pod, "web")?.trim() == "correct-horse").then_some(()))
     })
     .await?;
 

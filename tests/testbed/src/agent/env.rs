@@ -68,6 +68,18 @@ pub(crate) async fn resolve(
     Ok(values)
 }
 
+/// A `subPathExpr` needs a value in each of its variables.
+pub(crate) fn check_sub_paths(container: &Container, values: &[(String, String)]) -> Result<()> {
+    let expressions = container.volume_mounts.iter().flatten().filter_map(|mount| mount.sub_path_expr.as_deref());
+    for name in expressions.flat_map(|text| text.split("$(").skip(1)).filter_map(|rest| rest.split(')').next()) {
+        if lookup(values, name).is_none_or(|value| value.is_empty()) {
+            bail!("missing value for {name}");
+        }
+    }
+
+    Ok(())
+}
+
 pub(crate) fn lookup(values: &[(String, String)], name: &str) -> Option<String> {
     values.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.clone())
 }

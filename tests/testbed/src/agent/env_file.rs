@@ -19,7 +19,11 @@ use super::volumes;
 /// The kubelet's buffer for one line, which includes the line break.
 const LINE_BYTES: usize = 64 * 1024;
 /// The kubelet of Kubernetes 1.34 reads `NAME=value`, and knows no quotes.
-const QUOTES_SINCE_MINOR: u32 = 35;
+pub(crate) const QUOTES_SINCE_MINOR: u32 = 35;
+/// An older kubelet does not know `fileKeyRef`, and gives the variable an empty value.
+pub(crate) const FEATURE_SINCE_MINOR: u32 = 34;
+/// With this annotation, a pod's variables are read as by the kubelet of another minor version.
+const MINOR_ANNOTATION: &str = "testbed/kubelet-minor";
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -52,6 +56,11 @@ pub(super) async fn references(client: &Client, pod: &Pod, container: &str) -> R
 impl FileKeyRef {
     /// The value, or none if it is optional and missing. `directory` is the pod's.
     pub(super) fn read(&self, pod: &Pod, directory: &Path, minor_version: u32) -> Result<Option<String>> {
+        let minor_version = pod.annotations().get(MINOR_ANNOTATION).map_or(Ok(minor_version), |minor| minor.parse())?;
+        if minor_version < FEATURE_SINCE_MINOR {
+            return Ok(Some(String::new()));
+        }
+
         let mut all = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
         let volume = all.find(|volume| volume.name == self.volume_name && volume.empty_dir.is_some());
         let volume = volume.with_context(|| format!("fileKeyRef: there is no emptyDir {:?}", self.volume_name))?;
@@ -92,8 +101,8 @@ fn check_lines(text: &str) -> Result<()> {
 /// The rest of the first line of the form `NAME=value`, with any quotes.
 fn find_unquoted(text: &str, key: &str) -> Result<Option<String>> {
     check_lines(text)?;
-    for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        ensure!(!line.ends_with('\\'), "the kubelet joins a line that ends with a backslash to the next one");
+    let joined = text.replace("\\\n", " ");
+    for line in joined.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (name, value) = line.split_once('=').filter(|(name, _)| !name.is_empty()).context("a line lacks NAME=")?;
         if name.trim() == key {
             return Ok(Some(value.trim().to_owned()));

@@ -64,8 +64,7 @@ pub(super) async fn variables_from_files(bed: &Testbed) -> Result<()> {
         return Ok(());
     }
 
-    // The kubelet of 1.34 knows no quotes.
-    let expected = if bed.kubelet_is_at_least(35) { "<1\nC=2>\n" } else { "<'1>\n" };
+    let expected = "<1\nC=2>\n";
     let mut writer = shell("writer", "echo \"A='1\nC=2'\" > /env/file");
     writer["volumeMounts"] = json!([{"name": "env", "mountPath": "/env"}]);
 

@@ -1,5 +1,6 @@
 //! Failures of Vault, the ledger or single pods: nothing is lost, retries are slow, and other pods are served.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -9,6 +10,7 @@ use super::fixtures::{pod, with_status};
 use crate::leader::pods::{MAX_TRACKED_PODS, RESYNC_BELOW};
 use crate::ports::Incident;
 use domain::backoff::VAULT;
+use domain::binding::Rules;
 use domain::pod::{ContainerState, Pod};
 use domain::vault_error::VaultError;
 
@@ -182,6 +184,19 @@ async fn a_mirror_pod_is_served_with_a_warning() {
     env.apply(&pod("web-0", "10.9.0.2")).await;
     env.until("both are served", |w| w.announced("SecretIdDelivered") == 2).await;
     assert_eq!(env.announced("MirrorPod"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mirror_pod_needs_the_stated_risk() {
+    let env = TestEnv::new();
+    env.rules.send_replace(Arc::new(Rules::OpenWithoutMirrorPods));
+    env.start();
+    env.answers("10.9.0.1", [status(200)]);
+    env.answers("10.9.0.2", [status(200)]);
+    env.apply(&Pod { service_account: "".into(), ..pod("static", "10.9.0.1") }).await;
+    env.apply(&pod("web-0", "10.9.0.2")).await;
+    env.until("one is served", |w| w.announced("SecretIdDelivered") == 1).await;
+    assert_eq!((env.announced("SecretIdNotDelivered"), env.wraps()), (1, 1));
 }
 
 // While the leadership lasts, only this leader can record the outcome.

@@ -32,7 +32,7 @@ pub fn finding(kubelets: &[Kubelet]) -> Finding {
     }
 
     let cause = format!(
-        "environment variables need a kubelet of 1.{VARIABLES_SINCE_MINOR}, and are missing or wrong on these nodes: {}",
+        "environment variables need a kubelet of 1.{VARIABLES_SINCE_MINOR}, so no container with one starts on these nodes: {}",
         named(&nodes)
     );
     Finding::new(Group::Kubernetes, Level::Warning, cause)

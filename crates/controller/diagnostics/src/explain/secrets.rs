@@ -140,6 +140,11 @@ impl SecretsCause {
                 let remedy = Some(split(message).1).filter(|remedy| !remedy.is_empty());
                 remedy.into_iter().chain(["See docs/helm-charts.md."]).map(str::to_owned).collect()
             }
+            Self::VariableMissing { message, .. } if message.contains("VAULT_NEEDS_KUBELET") => vec![
+                "The kubelet of its node would give the variables wrong values. Upgrade the node to 1.35, choose \
+                 another node, or use vault-secret-files (docs/references.md)."
+                    .to_owned(),
+            ],
             Self::VariableMissing { container, .. } => vec![
                 format!(
                     "SECRET_ENV of the init container needs a line {container}/VARIABLE=REFERENCE for each fileKeyRef."

@@ -101,6 +101,22 @@ fn keep_is_the_last_word_of_a_container() {
 }
 
 #[test]
+fn only_a_token_for_a_controller_is_an_identity() {
+    let token = |audience| json!({"projected": {"sources": [{"configMap": {}}, {"serviceAccountToken": {"audience": audience}}]}});
+    for (volume, expected) in [
+        (token(json!("kubernetes-vault://kubernetes-vault/kubernetes-vault")), true),
+        (token(json!("kubernetes-vault-applications")), false),
+        (token(json!(null)), false),
+        (json!({"projected": {"sources": null}}), false),
+        (json!({"name": "vault-identity", "emptyDir": {}}), false),
+    ] {
+        let mut object = mk_pod(&json!({}));
+        object["spec"]["volumes"] = json!([{"name": "other"}, volume]);
+        assert_eq!(read(object).has_identity, expected, "{volume}");
+    }
+}
+
+#[test]
 fn reference_in_an_unlabelled_pod_is_an_oversight() {
     for (annotations, value, is_oversight) in [
         (json!(null), "vault:kv/a#k", true),

@@ -19,7 +19,8 @@ fn each_kind_of_entry_is_rendered() {
     let trees = rendered(files, env, &[r#"{"k":"v\n","n":1}"#, r#"{"x":"AP\r\n8=\n","y":"aGk"}"#]).unwrap();
     let json = r#"json 444 {\"k\":\"v\\n\",\"n\":1}"#;
     assert_eq!(shown(&trees.files), [r"dir/x 440 \x00\xff", "dir/y 440 hi", json, r"key 444 v\n"]);
-    assert_eq!(shown(&trees.env), [r"app.env 444 A=\'v\n\'\nN=\'1\'\n", r"web.env 444 B=\'hi\'\n"]);
+    let kubelet = r"kubelet 444 FIRST=\'line\' # \\\nVAULT_NEEDS_KUBELET_1_35=\'true\'\n";
+    assert_eq!(shown(&trees.env), [r"app.env 444 A=\'v\n\'\nN=\'1\'\n", kubelet, r"web.env 444 B=\'hi\'\n"]);
 }
 
 #[test]

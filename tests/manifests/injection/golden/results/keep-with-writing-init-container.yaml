@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-approle: shop.db
     pod.boostport.com/vault-init-container: vault-init
     pod.boostport.com/vault-keep: 'true'
@@ -22,6 +22,13 @@ spec:
           optional: false
           path: app.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app
     imagePullPolicy: Always
     name: app
@@ -33,6 +40,10 @@ spec:
       name: shared
     - mountPath: /empty
       name: empty
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -143,6 +154,13 @@ spec:
           optional: false
           path: render.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app
     imagePullPolicy: Always
     name: render
@@ -152,6 +170,10 @@ spec:
     volumeMounts:
     - mountPath: /shared
       name: shared
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   - env:
     - name: USER
       valueFrom:
@@ -159,6 +181,13 @@ spec:
           key: USER
           optional: false
           path: migrate.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -174,6 +203,10 @@ spec:
       name: scratch
     - mountPath: /empty
       name: empty
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -224,3 +257,7 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-approle: shop.db
     pod.boostport.com/vault-containers: step
     pod.boostport.com/vault-init-container: vault-init
@@ -23,6 +23,13 @@ spec:
           optional: false
           path: app.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     envFrom:
     - secretRef:
         name: db
@@ -32,6 +39,11 @@ spec:
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   - env:
     - name: VAULT_REFERENCE_0_1
       valueFrom:
@@ -42,12 +54,24 @@ spec:
           volumeName: vault-env
     - name: TITLE
       value: Use $(VAULT_REFERENCE_0_1)
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app
     imagePullPolicy: Always
     name: step
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -143,6 +167,10 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet
   - name: vault-object-0
     secret:
       defaultMode: 292

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-approle: shop.queue
     pod.boostport.com/vault-init-container: vault-init
     pod.boostport.com/vault-on-change: restart
@@ -20,6 +20,13 @@ spec:
           optional: false
           path: app.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app:1
     imagePullPolicy: IfNotPresent
     name: app
@@ -30,6 +37,10 @@ spec:
     - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
       name: kube-api-access
       readOnly: true
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -198,3 +209,7 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,config
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,config,vault-kubelet
     pod.boostport.com/vault-approle: shop.db
     pod.boostport.com/vault-init-container: vault-init
     pod.boostport.com/vault-resolve: secret/db, configmap/web
@@ -26,6 +26,13 @@ spec:
           optional: true
           path: app.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     envFrom:
     - configMapRef:
         name: settings
@@ -41,6 +48,10 @@ spec:
       name: config
       readOnly: true
       subPath: app.yaml
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -166,6 +177,10 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet
   - configMap:
       defaultMode: 292
       name: web

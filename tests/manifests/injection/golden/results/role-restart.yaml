@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-login-container: vault-init
     pod.boostport.com/vault-on-change: restart
     pod.boostport.com/vault-role: web
@@ -20,12 +20,24 @@ spec:
           optional: false
           path: app.env
           volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app
     imagePullPolicy: Always
     name: app
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -172,3 +184,7 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-approle: shop.db
     pod.boostport.com/vault-escaped: app/ESCAPED
     pod.boostport.com/vault-init-container: vault-init
@@ -45,12 +45,24 @@ spec:
       value: vault:secret/shop/db#password
     - name: IMAGE
       value: hashicorp/vault:1.19
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
     image: app
     imagePullPolicy: Always
     name: app
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
+      readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
@@ -163,3 +175,7 @@ spec:
       medium: Memory
       sizeLimit: 32Mi
     name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet

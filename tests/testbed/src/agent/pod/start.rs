@@ -9,7 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use tokio::time::{sleep, timeout};
 
 use super::super::container::{self, PodSettings, Running};
-use super::super::env::{Fields, resolve};
+use super::super::env::{Fields, check_sub_paths, resolve};
 use super::super::probes::{self, Target};
 use super::super::record::State;
 use super::super::volumes::{self, TokenFile};
@@ -140,6 +140,7 @@ impl PodTask {
         let mut variables = self.context.cluster_variables();
         let (client, minor_version) = (&self.context.client, self.context.minor_version);
         variables.extend(resolve(client, container, &fields, &self.directory, minor_version).await?);
+        check_sub_paths(container, &variables)?;
 
         let pod = PodSettings {
             hostname: &self.hostname,
