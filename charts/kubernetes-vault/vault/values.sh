@@ -82,8 +82,11 @@ vault_values() {
     echo "$certificates" | sed 's/^/    /'
   fi
 
-  [ -z "${VAULT_NAMESPACE:-}$trial" ] || printf 'config:\n  vault:\n'
-  [ -z "${VAULT_NAMESPACE:-}" ] || echo "    namespace: $(yaml_string "$VAULT_NAMESPACE")"
+  if [ -n "${VAULT_NAMESPACE:-}" ]; then
+    printf 'config:\n  vault:\n    namespace: %s\n' "$(yaml_string "$VAULT_NAMESPACE")"
+  elif [ -n "$trial" ]; then
+    printf 'config: # for a trial\n  vault: # for a trial\n'
+  fi
   [ -z "$trial" ] || echo "    tls: {required: false} # for a trial"
 }
 

@@ -103,7 +103,8 @@ impl<'a> Release<'a> {
         Ok(Self { bed, name, namespace })
     }
 
-    /// The pod as the API server would store it. It must also be valid as the template of a Deployment.
+    /// The pod as the API server would store it, without the check of the kubelet, which the golden results have. It must also
+    /// be valid as the template of a Deployment.
     pub(crate) async fn accepted(&self, pod: &Value) -> Result<Value> {
         let template = json!({"metadata": pod["metadata"], "spec": pod["spec"]});
         let mut deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
@@ -118,7 +119,7 @@ impl<'a> Release<'a> {
         }
 
         match dry_run(self.bed, &self.namespace, pod).await? {
-            Ok(stored) => Ok(stored),
+            Ok(stored) => Ok(without_kubelet_check(stored)),
             Err(message) => bail!("{pod} is refused: {message}"),
         }
     }
@@ -161,6 +162,20 @@ impl<'a> Release<'a> {
             .then_some(()))
         })
         .await
+    }
+}
+
+fn without_kubelet_check(value: Value) -> Value {
+    let is_check = |item: &Value| item["name"] == "VAULT_NEEDS_KUBELET_1_35" || item["name"] == "vault-kubelet";
+    let has_only_check = |value: &Value| matches!(value.as_array().map(Vec::as_slice), Some([item]) if is_check(item));
+
+    match value {
+        Value::Array(items) => items.into_iter().filter(|item| !is_check(item)).map(without_kubelet_check).collect(),
+        Value::Object(fields) => {
+            let others = fields.into_iter().filter(|(_, value)| !has_only_check(value));
+            others.map(|(key, value)| (key, without_kubelet_check(value))).collect()
+        }
+        other => other,
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) async fn repaired(bed: &Testbed) -> Result<()> {
         let mut options = vec![("resolve", "secret/db,secret/cache")];
         options.extend(bed.control_plane().is_at_least(36).then_some(("on-change", "restart-containers")));
 
-        let mut saved = release.accepted(&pod(&options, spec)).await?;
+        let mut saved = dry_run(bed, &release.namespace, &pod(&options, spec)).await?.map_err(anyhow::Error::msg)?;
         // A webhook and Velero's helper move what the policy has written.
         list(&mut saved["spec"]["containers"][0]["env"])?.insert(0, json!({"name": "ADDED", "value": "a"}));
         list(&mut saved["spec"]["initContainers"])?.insert(0, container("restore-wait", &[]));

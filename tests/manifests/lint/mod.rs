@@ -68,8 +68,8 @@ async fn first_attempt(bed: &Testbed) -> Result<()> {
         follows_edits(&shell).await?;
         warns_of_pods_without_lint(bed, &shell).await?;
 
-        let printed = shell.one("helm upgrade blog \"$APP_CHART\" -n shop --reuse-values").await?;
-        ensure!(printed.contains("removes the label of kubernetes-vault from Deployment blog"), "{printed}");
+        let printed = shell.one("! helm upgrade blog \"$APP_CHART\" -n shop --reuse-values").await?;
+        ensure!(printed.contains("still reads configmap/blog, and this update removes our label"), "{printed}");
         Ok(())
     };
 

@@ -61,7 +61,7 @@ impl Shell {
     fn with(bed: &Testbed, vault_program: &Path, ca: &str, mut environment: Vec<(String, String)>) -> Result<Self> {
         let folder = tempfile::tempdir_in(bed.directory())?;
         let root = repository();
-        for name in ["deploy", "charts"] {
+        for name in ["deploy", "charts", "examples"] {
             symlink(root.join(name), folder.path().join(name))?;
         }
 

@@ -70,6 +70,8 @@ async fn install_chart(shell: &Shell) -> Result<()> {
     let values = r#"sed -e "s|^  addr: .*|  addr: $VAULT_ADDR|" -e '/BEGIN CERT/,/END CERT/d' "$FIXTURE/values.yaml" > rest &&
         sed 's/^/    /' vault-ca.crt > ca && sed '/caCert:/r ca' rest > values.yaml"#;
     shell.one(values).await?;
+    // The upgrade step of the changelog.
+    shell.one("printf 'installation:\\n  name: kubernetes-vault\\n' >> values.yaml").await?;
     shell.all(&steps(INSTALLATION, "variables")?).await?;
     shell.all(&steps(INSTALLATION, "install")?).await?;
 

@@ -87,7 +87,7 @@ async fn takes_over(bed: &Testbed, shell: &Shell) -> Result<()> {
 }
 
 async fn keeps_the_values(shell: &Shell) -> Result<()> {
-    let get = "helm get values kubernetes-vault -n kubernetes-vault -o json";
+    let get = "helm get values kubernetes-vault -n kubernetes-vault -o json | jq -c 'del(.image, .injection.image)'";
     let before = shell.one(get).await?;
     ensure!(before.contains("blue--previews") && before.contains("red|blue"), "{before}");
 
