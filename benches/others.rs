@@ -106,7 +106,7 @@ fn deployment(containers: usize) -> Object {
     Object { api: "apis/apps", resource: "deployments", body }
 }
 
-/// The policies see no other Secret. It is a dry run, because etcd would keep hundreds of mebibytes.
+/// The policies search no other Secret. It is a dry run, because etcd would keep hundreds of mebibytes.
 fn secret_from_helm(bytes: usize) -> Object {
     let text: String =
         (0..).flat_map(|n: u64| format!("{:x} ", n.pow(3)).into_bytes()).take(bytes).map(char::from).collect();

@@ -74,7 +74,7 @@ watcher:
   refreshIntervalSeconds: 5
   # Its login with its service account. vault/install.sh --watcher creates the role.
   vault:
-    # Vault's JWT auth or Kubernetes auth. If empty, that of the controller, or else that of serviceAccountLogin.
+    # Vault's JWT auth or Kubernetes auth. If empty, that of the controller or of the installation.
     mount: ""
     role: kubernetes-vault-watcher
     audience: kubernetes-vault-login

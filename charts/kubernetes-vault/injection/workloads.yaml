@@ -42,6 +42,8 @@ variables:
   # Each of the next lists has an item for the new object, and after an update of a workload one for the old object.
   - name: objects
     expression: "variables.isPod || request.operation == 'CREATE' ? [dyn(object)] : [dyn(object), dyn(oldObject)]"
+  - name: indexes
+    expression: "size(variables.objects) == 1 ? [0] : [0, 1]"
   - name: templates
     expression: |-
       variables.objects.map(one, variables.isPod ? one :
@@ -65,14 +67,15 @@ variables:
       variables.annotations.map(annotations, string(annotations[?'pod.boostport.com/vault-init-container']
         .or(annotations[?'pod.boostport.com/vault-login-container']).orValue('')))
   # `filter` comes first, because the API server runs it faster than `exists`. A pipeline puts sentences into the variables
-  # of a Job, such as a commit message.
+  # of a Job, such as a commit message. Unlike options or a connection string, they have a word without `=`.
   - name: hasReferences
     expression: |-
-      variables.containers.map(containers, containers.exists(c,
+      variables.indexes.map(i, variables.containers[i].exists(c,
         has(c.env) && c.env.filter(e, e.?value.orValue('').contains('vault:')).exists(e,
           e.value.matches(r'^vault:[0-9]*[A-Za-z_~][^\s#:]*/[^\s#]+#\S+(\s+(en|de)code=\w+)*\s*$') ||
           e.value.matches(r'(^|[^$])(\$\$)*\$\{vault:[0-9]*[A-Za-z_~][^\s#:]*/[^\s#}]+#') &&
-            !(request.kind.kind == 'Job' && e.value.matches(r'^[^{]*\s|\}.*\s')))))
+            !(request.kind.kind == 'Job' && e.value.matches(r'(^|\s)[^\s=$-][^\s=$]*(\s|$)'))
+        ) && c.name != variables.markers[i] && !('keep' in c.?args.orValue([]) + c.?command.orValue([]))))
 
   - name: removesLabel
     expression: variables.isLabelled == [false, true]
@@ -94,8 +97,6 @@ variables:
           own.?annotations.orValue({}).exists(key, key.contains('vault'))) ||
         variables.hasReferences[0]
       ) && size(variables.containers[0]) > 0 && !variables.isOnPurpose
-  - name: indexes
-    expression: "size(variables.objects) == 1 ? [0] : [0, 1]"
   - name: isOurs
     expression: variables.indexes.map(i, variables.isLabelled[i] || variables.markers[i] != '')
   - name: isOfBankVaults
@@ -131,7 +132,7 @@ variables:
         : variables.outside[i].exists(own, own.?labels.orValue({}).exists(key, key.contains('boostport.com/vault')))
           ? 'has the label outside of its pod template'
         : variables.annotations[i].exists(key, key.startsWith('pod.boostport.com/vault-') &&
-            !key.matches('/vault-(refresh|literal-env|unresolved-references)$'))
+            !key.matches('/vault-(refresh|literal-env|references|unresolved-references)$'))
           ? 'has annotations of kubernetes-vault'
         : variables.isOfBankVaults[i] ? ''
         : variables.hasReferences[i] && (variables.removesLabel || !variables.ignoresReferences) &&
@@ -157,17 +158,21 @@ variables:
           ? 'Set serviceAccountLogin.enabled=true in the chart, or use the label vault-approle'
           : 'Set controller.enabled=true in the chart, or use the label vault-role') +
         (variables.isPod ? '' : '. If another installation serves it, add it to injection.loginsOfOthers'))
-  # A copy of the template's entry does no harm.
-  - name: misplaced
+  # A copy of the template's entry does no harm, and neither does the mark that a chart gives to all of its objects.
+  - name: misplacedKeys
     expression: |-
       variables.indexes.map(i, (
         variables.outside[i].map(own, own.?annotations.orValue({})).map(own, own.filter(key,
           key.startsWith('pod.boostport.com/') && variables.annotations[i][?key].orValue(dyn(false)) != own[key] &&
-            own[key] != 'ignore').join(', ')) +
+            own[key] != 'ignore' && key != 'pod.boostport.com/vault-references').join(' ')) +
         variables.outside[i].map(own, own.?labels.orValue({}).filter(key, variables.isOurs[i] &&
-          key.startsWith('pod.boostport.com/') && !(key in variables.labels[i]) && !(key in variables.annotations[i])).join(', '))
-      ).filter(keys, keys != '').join(', ')).map(keys, keys == '' ? '' :
-        'has ' + keys + ' outside of its pod template, where that has no effect. Move it to the metadata of the pod template')
+          key.startsWith('pod.boostport.com/') && !(key in variables.labels[i]) && !(key in variables.annotations[i])).join(' '))
+      ).join(' ').findAll(r'\S+'))
+  # Each further key is a new fault.
+  - name: misplaced
+    expression: |-
+      variables.misplacedKeys.map(keys, size(keys) == 0 || variables.misplacedKeys[0].exists(key, !(key in keys)) ? '' :
+        'has ' + keys.join(', ') + ' outside of its pod template, where that has no effect. Move it to the metadata of the pod template')
   - name: asLabels
     expression: |-
       variables.indexes.map(i, variables.labels[i].filter(key, variables.isOurs[i] && key.startsWith('pod.boostport.com/') &&
@@ -187,6 +192,15 @@ variables:
         variables.place + (names[0] == 'vault-approle' ? ' the label' : ' the annotation') + ' pod.boostport.com/' + names[0])
   - name: withoutPrefix
     expression: "variables.indexes.map(i, variables.isOurs[i] ? variables.shortNames[i] : '')"
+  # With the label, the policy for pods refuses these.
+  - name: notReplaced
+    expression: |-
+      variables.indexes.map(i, variables.markers[i] != '' && !variables.isLabelled[i] && variables.hasReferences[i] &&
+          !variables.ignoresReferences && !variables.isOfBankVaults[i] &&
+          variables.annotations[i][?'pod.boostport.com/vault-literal-env'].orValue('') != 'true'
+        ? 'has its own init container, so a vault: reference in a variable becomes its password. Use SECRET_ENV, or remove ' +
+          'that container and use only the label'
+        : '')
   # With manual injection, only the containers' own fields count. The policy and the component name theirs vault-init.
   - name: notApplied
     expression: |-
@@ -229,8 +243,11 @@ variables:
         : '')
 
   # The policy that refuses reports what only the new object has, if a user has written that. The other one reports the rest.
+  # What Velero restores has existed before.
   - name: isUsersOwn
-    expression: size(dyn(object).metadata.?ownerReferences.orValue([])) == 0 && (variables.refuses || !variables.isPod)
+    expression: |-
+      size(dyn(object).metadata.?ownerReferences.orValue([])) == 0 && (variables.refuses || !variables.isPod) &&
+        !(request.operation == 'CREATE' && dyn(object).metadata.?labels[?'velero.io/restore-name'].hasValue())
   - name: reported
     expression: |-
       [[true], [true, false], [true, true]].filter(found, variables.refuses == (variables.isUsersOwn && found != [true, true]))
@@ -239,7 +256,7 @@ variables:
     expression: |-
       !variables.isChecked || variables.isRunningPod ? '' : (variables.isPod && variables.refuses ? [variables.loginIsOff] : [
         variables.missingLabel, variables.loginIsOff, variables.misplaced, variables.asLabels, variables.withoutPrefix,
-        variables.notApplied, variables.restartsAreOff, variables.leaseEnds
+        variables.notReplaced, variables.notApplied, variables.restartsAreOff, variables.leaseEnds
       ]).filter(texts, texts.map(text, text != '') in variables.reported).map(texts, variables.subject + ' ' + texts[0]).join('. ')
 # This list comes last, because the chart's policies/advice.yaml continues it.
 validations:

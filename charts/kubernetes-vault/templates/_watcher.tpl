@@ -52,12 +52,14 @@ Helm's user may lack the permission to read namespaces, so only one whose Role i
 {{- join "," $deleted -}}
 {{- end }}
 
-{{/* The auth mount: that of the controller, or else that of the pods, or else that of vault/install.sh. */}}
+{{/* The auth mount. That of the pods is no default: the watcher's role may be at the installation's mount. */}}
 {{- define "kubernetes-vault.watcher.mount" -}}
 {{- $login := .Values.serviceAccountLogin -}}
-{{- $ofPods := and $login.enabled $login.mount -}}
-{{- $ofController := include "kubernetes-vault.loginMount" . -}}
-{{- coalesce .Values.watcher.vault.mount $ofController $ofPods "kubernetes-vault-jwt" -}}
+{{- $mount := coalesce .Values.watcher.vault.mount (include "kubernetes-vault.loginMount" .) -}}
+{{- if and (not $mount) $login.enabled (ne $login.mount "kubernetes-vault-jwt") -}}
+{{- fail "watcher.vault.mount is missing: name the auth mount that has the watcher's role. That of vault/install.sh is kubernetes-vault-jwt" -}}
+{{- end -}}
+{{- $mount | default "kubernetes-vault-jwt" -}}
 {{- end }}
 
 {{/* The name of the ConfigMap with Vault's CA, if the watcher needs the one that the pods use. */}}

@@ -9,16 +9,27 @@ failurePolicy: Ignore
 matchConstraints:
   matchPolicy: Equivalent
   namespaceSelector: {}
+  # Helm's own records are large, and no pod reads them.
   objectSelector:
-    matchLabels: {app.kubernetes.io/managed-by: Helm}
+    matchExpressions:
+      - {key: owner, operator: NotIn, values: [helm]}
   resourceRules:
     - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [configmaps, secrets], scope: "*"}
 variables:
   - name: annotations
     expression: dyn(object).metadata.?annotations.orValue({})
+  - name: labels
+    expression: dyn(object).metadata.?labels.orValue({})
+  # Helm gives its label to no hook, and Argo CD renders a chart without it.
+  - name: isFromChart
+    expression: |-
+      variables.labels[?'app.kubernetes.io/managed-by'].orValue('') == 'Helm' || 'helm.sh/chart' in variables.labels ||
+        'helm.sh/hook' in variables.annotations || 'argocd.argoproj.io/tracking-id' in variables.annotations
+  # What Velero restores has existed before.
   - name: isExempt
     expression: |-
-      !variables.watched || size(dyn(object).metadata.?ownerReferences.orValue([])) > 0 ||
+      !variables.isFromChart || !variables.watched || size(dyn(object).metadata.?ownerReferences.orValue([])) > 0 ||
+      request.operation == 'CREATE' && 'velero.io/restore-name' in variables.labels ||
       [variables.annotations, dyn(namespaceObject).metadata.?annotations.orValue({})].exists(annotations,
         annotations[?'pod.boostport.com/vault-references'].orValue('') == 'allowed') ||
       variables.annotations[?'pod.boostport.com/vault-unresolved-references'].orValue('') == 'ignore' ||
@@ -26,25 +37,36 @@ variables:
   # CEL cannot decode base64, so these patterns match it. Base64 writes three bytes as four characters, so a byte has three forms.
   #
   # `vault:` at the start of a value, or `${vault:` at each of the three offsets, then a letter, `_` or `~`, and what follows.
-  - name: starts
-    expression: "'(^dmF1bHQ6[Q-Za-f]|JHt2YXVsdDp|.[CSiy]R7dmF1bHQ6[Q-Za-f]|...ke3ZhdWx0O[k-n]).{0,400}'"
-  # All up to the first `#` or `}`. Other programs also have `${vault:...}`, but without `#`.
+  # The pattern is short, because it reads the whole value, and its length counts toward CEL's budget.
+  - name: surroundings
+    expression: "'(^dmF1bHQ6|(....)?JHt2YXVsdDp|..R7dmF1bHQ6|...ke3ZhdWx0O).{0,400}'"
+  # Each of them up to the first `#`, `}`, space or line feed. Other programs also have `${vault:...}`, but without `#`.
   - name: upToKey
-    expression: "'^(....)+?(I[w-z0-9+/]|f[Q-Za-f]|.[CSiy][M-P]|.[HXn3][0-3]|..[AEIMQUYcgkosw048]j|..[BFJNRVZdhlptx159]9)'"
+    expression: |-
+      '(^dmF1bHQ6[Q-Za-f]...|(....)?JHt2YXVsdDp.|.[CSiy]R7dmF1bHQ6[Q-Za-f]...|...ke3ZhdWx0O[k-n]..)(....)*?(' +
+      'I[A-Pw-z0-9+/]|f[Q-Za-f]|C[g-v]|' +
+      '.[CSiy][A-DM-P]|.[HXn3][0-3]|.[AQgw][o-r]|' +
+      '..[AEIMQUYcgkosw048][jgK]|..[BFJNRVZdhlptx159]9)'
   - name: endsWithHash
-    expression: "'^(....)+(I.|.[CSiy][M-P]|...j)$'"
+    expression: "'^(....)+(I[w-z0-9+/]|.[CSiy][M-P]|...j)$'"
+  - name: hasSlash
+    expression: "'^(....)+(L[w-z0-9+/]|.[CSiy][89+/]|..[AEIMQUYcgkosw048]v)'"
+  # `$${`.
+  - name: isEscaped
+    expression: "'^(..[AEIMQUYcgkosw048]kJHt2|JCR7|.[CSiy]Qke3)'"
   # The new object has a reference, and the old one has none. A search without a pattern comes first, because it is faster.
   - name: bringsReference
     expression: |-
       [0, 1].all(i, [[dyn(object), dyn(oldObject)][i]].exists(one, one != null && one.?data.orValue({}).exists(key,
         [one.data[key]].exists(value, request.kind.kind == 'Secret'
           ? (value.contains('dmF1bHQ6') || value.contains('2YXVsdDp') || value.contains('e3ZhdWx0O')) &&
-              value.findAll(variables.starts).exists(text, text.find(variables.upToKey).matches(variables.endsWithHash))
-          : value.contains('vault:') && value.matches(r'(^|\$\{)vault:[A-Za-z_~][^\s#}]*#')))) == (i == 0))
+              value.findAll(variables.surroundings).exists(text, text.findAll(variables.upToKey).exists(start,
+                start.matches(variables.endsWithHash) && start.matches(variables.hasSlash) && !start.matches(variables.isEscaped)))
+          : value.contains('vault:') && value.matches(r'(^|(^|[^$])\$\{)vault:[A-Za-z_~][^\s#}]*/[^\s#}]*#')))) == (i == 0))
 validations:
   - expression: variables.isExempt || !variables.bringsReference
     messageExpression: |-
       request.kind.kind + ' ' + request.name + ' has a vault: reference, which becomes the password of a pod without our label. ' +
       'Repeat the Helm command with --post-renderer kubernetes-vault and its flags, or print the patches of lint again. If each ' +
-      'pod that reads it has the label, or another program resolves it, give the ' + request.kind.kind + ' or its Namespace the ' +
+      'pod that reads it has the label, or bank-vaults resolves it, give the ' + request.kind.kind + ' or its Namespace the ' +
       'annotation pod.boostport.com/vault-references: allowed. See docs/helm-charts.md'

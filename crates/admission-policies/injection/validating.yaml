@@ -33,11 +33,12 @@ variables:
         'vault-keep', 'vault-literal-env', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh',
         'vault-refresh-interval', 'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files',
         'vault-secrets-path', 'vault-unresolved-references']
-  # The mutating policy writes vault-escaped.
+  # The mutating policy writes vault-escaped. A chart may give vault-references to all of its objects.
   - name: unknownAnnotations
     expression: |-
       variables.annotations.filter(key, key.contains('boostport') &&
-        !(key.replace('pod.boostport.com/', '', 1) in variables.options) && key != 'pod.boostport.com/vault-escaped')
+        !(key.replace('pod.boostport.com/', '', 1) in variables.options) &&
+        !(key in ['pod.boostport.com/vault-escaped', 'pod.boostport.com/vault-references']))
   - name: misplacedLabels
     expression: |-
       object.metadata.labels.filter(key,

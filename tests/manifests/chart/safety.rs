@@ -66,7 +66,7 @@ fn policies() -> Result<()> {
     }
 
     let found = policies(&[STAGING, "--set=injection.missingLabel=ignore"])?;
-    ensure!(found == ["injection", "restore", "validation", "workloads"], "{found:?}");
+    ensure!(found == ["injection", "restore", "tokens", "validation", "workloads"], "{found:?}");
     Ok(())
 }
 
@@ -74,7 +74,19 @@ fn empty_keys() -> Result<()> {
     let values: Value = serde_yaml::from_str(&std::fs::read_to_string(chart().join("values.yaml"))?)?;
     let has_keys = |value: &Value| value.as_object().is_some_and(|keys| !keys.is_empty());
     let sections = values.as_object().context("no values")?.iter().filter(|(_, value)| has_keys(value));
-    let nested = ["config", "config.vault", "config.vault.tls", "config.raft", "injection.validation", "vault.caCert"];
+    let nested = [
+        "config",
+        "config.vault",
+        "config.vault.tls",
+        "config.raft",
+        "injection.validation",
+        "restarts.enabled",
+        "securityContext.capabilities",
+        "serviceAccountLogin.enabled",
+        "vault.addr",
+        "vault.caCert",
+        "watchNamespace",
+    ];
 
     for path in sections.map(|(key, _)| key.as_str()).chain(nested) {
         let lines: String =
@@ -82,7 +94,8 @@ fn empty_keys() -> Result<()> {
         let file = tempfile::NamedTempFile::new()?;
         std::fs::write(&file, lines)?;
 
-        let output = template("a", &["--set=watchNamespace=a", &format!("--values={}", file.path().display())])?;
+        let pods = if path == "watchNamespace" { "--set=installation.name=a" } else { "--set=watchNamespace=a" };
+        let output = template("a", &[pods, &format!("--values={}", file.path().display())])?;
         let error = String::from_utf8(output.stderr)?;
         let key = path.rsplit('.').next().unwrap_or(path);
         ensure!(!output.status.success() && error.contains(key), "{path}: {error}");
@@ -101,7 +114,8 @@ fn unsafe_values() -> Result<()> {
         (&format!("{NO_CONTROLLER},vault.addr=http://vault"), "tls: {required: false}"),
         (&format!("{NO_CONTROLLER},injection.env[0].name=VAULT_ADDR,injection.env[0].value=HTTP://a"), "Use https://"),
         ("config.vault.tls.vaultCABackends={pki}", "needs caFingerprint"),
-        ("config.vault.approleMount=staging,config.vault.kubernetesAuth.mount=a", "  name: \"staging\""),
+        ("config.vault.approleMount=approle,config.vault.kubernetesAuth.mount=staging-jwt", "  name: \"staging\""),
+        (&format!("{NO_CONTROLLER},watcher.enabled=true,watcher.namespaces=a"), "watcher.vault.mount"),
         ("injection.validation.enabled=false", "set both to true"),
         ("injection.image.tag=0.9.0", "injection.image.tag names an image"),
         ("bindingsRequired=true", "delete that line"),

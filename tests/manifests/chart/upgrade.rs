@@ -12,6 +12,7 @@ use crate::helpers::upgrades::{Objects, ensure_rolled_back, ensure_upgraded, obj
 
 testbed::cases! {
     #[gate] ApiServer: the_released_chart_upgrades_and_rolls_back = there_and_back,
+    #[gate] ApiServer: the_released_chart_without_a_controller_keeps_its_login = without_a_controller,
 }
 
 const KINDS: &str = "statefulset,deployment,service,configmap,serviceaccount,role,rolebinding,networkpolicy,\
@@ -81,6 +82,29 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
 
     // The namespace stays, because the next case could not use it while it is being deleted.
     Ok(())
+}
+
+async fn without_a_controller(bed: &Testbed) -> Result<()> {
+    let Some(released) = released()? else { return Ok(()) };
+    let old = released.path().join("charts/kubernetes-vault").display().to_string();
+    let login = "--set=vault.addr=https://vault,serviceAccountLogin.mount=own,serviceAccountLogin.audience=own";
+    let settings = async || {
+        let path = r#"-o=jsonpath={.items[*].spec.variables[?(@.name=="env")]}{.items[*].spec.variables[?(@.name=="loginAudience")]}"#;
+        bed.kubectl(&["get", "mutatingadmissionpolicy", INSTANCE, path]).await
+    };
+
+    let file = format!("--values={old}/values/no-controller.yaml");
+    done(bed, &["install", "released", &old, "--create-namespace", NAMESPACE, &file, login]).await?;
+    let before = settings().await?;
+    ensure!(before.contains("https://vault") && before.contains("own"), "{before}");
+
+    let upgrade = ["upgrade", "released", ".", NAMESPACE];
+    ensure!(!helm_in(bed, &[&upgrade[..], &["--reuse-values"]].concat()).await?.status.success());
+    done(bed, &[&upgrade[..], &["--values=values/no-controller.yaml", login]].concat()).await?;
+    let after = settings().await?;
+    ensure!(after == before, "the pods got {before}\n\nand get {after}");
+
+    done(bed, &["uninstall", "released", NAMESPACE]).await.map(drop)
 }
 
 /// The configuration, the permissions and the replicas are the same.

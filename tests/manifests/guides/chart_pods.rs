@@ -45,7 +45,7 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
 
     let explain = "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod";
     for (pod, words) in
-        [("refused", "cannot be resolved"), ("on-33", "Upgrade the node"), ("on-34", "Upgrade the node")]
+        [("refused", "cannot be resolved"), ("on-33", "kubelet of its node"), ("on-34", "kubelet of its node")]
     {
         poll_until(words, LIMIT, || async {
             Ok(shell.one(&format!("{explain} shop/{pod} || true")).await?.contains(words).then_some(()))

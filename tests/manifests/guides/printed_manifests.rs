@@ -53,12 +53,15 @@ async fn installed(bed: &Testbed) -> Result<()> {
     ensure!(format!("{refused:#}").contains("lacks kubernetes-vault://kubernetes-vault/"), "{refused:#}");
 
     fail_to_log_in(bed).await?;
-    let own = "kubernetes-vault manifests production --bindings";
+    let own = "kubernetes-vault manifests production";
     shell.one(&format!("{own} --namespace={SYSTEM} --watch-namespace='~^team-' > kubernetes-vault.yaml")).await?;
 
     let namespace = format!("NAMESPACE={SYSTEM}");
     shell.all(&replaced(other_steps(&["variables"])?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
     shell.all(&other_steps(&["secrets"])?).await?;
+    // The page's commands keep the user's own bindings.
+    let bindings = "--from-literal=own.yaml='bindings: [{name: a, approles: [sample-app], namespaces: [team-a]}]'";
+    shell.one(&format!("kubectl -n {SYSTEM} create configmap kubernetes-vault-bindings {bindings}")).await?;
     shell.all(&replaced(other_steps(&["kustomize"])?, PROFILE, OWN)?).await?;
 
     let printed = shell.all(&other_steps(&["sample"])?).await?;
@@ -83,13 +86,7 @@ async fn installed(bed: &Testbed) -> Result<()> {
     })
     .await?;
 
-    // The example's bindings are not enforced, and do not match the sample application.
-    let check = "kubectl -n vault-system exec service/kubernetes-vault -- kubernetes-vault check --all-pods";
-    let checked = shell.one(check).await?;
-    let words = checked.split_whitespace().collect::<Vec<_>>().join(" ");
-    let missing =
-        "no binding allows the service account default in the namespace team-a to have the AppRole sample-app";
-    ensure!(words.contains("without a binding: 3") && words.contains(missing), "{checked}");
+    shell.one("kubectl -n vault-system exec service/kubernetes-vault -- kubernetes-vault check --all-pods").await?;
 
     shell.one(&format!("kubectl delete namespace {TEAM}")).await?;
     uninstall(bed, &shell, &replaced(other_steps(&REMOVE_MANIFESTS)?, PROFILE, OWN)?).await

@@ -97,7 +97,10 @@ async fn backups(release: &Release<'_>) -> Result<()> {
     given["metadata"]["annotations"][BACKUP] = json!("data,vault-secrets");
 
     let stored = release.accepted(&given).await?;
-    ensure!(stored["metadata"]["annotations"][&excludes] == "cache,vault-env,vault-credentials", "{stored}");
+    ensure!(
+        stored["metadata"]["annotations"][&excludes] == "cache,vault-env,vault-credentials,vault-kubelet",
+        "{stored}"
+    );
     Ok(())
 }
 

@@ -25,12 +25,23 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
 
         for (field, entries) in [
             ("labels", json!({})),
+            ("labels", json!({"app.kubernetes.io/managed-by": "Helm", "velero.io/restore-name": "a"})),
             ("annotations", json!({MARK: "allowed"})),
             ("annotations", json!({"vault.security.banzaicloud.io/vault-role": "a"})),
         ] {
             let mut secret = unmarked.clone();
             secret["metadata"][field] = entries;
             ensure!(create(bed, namespace, &secret).await? == "passed", "{secret}");
+        }
+
+        for (field, key) in [
+            ("labels", "helm.sh/chart"),
+            ("annotations", "helm.sh/hook"),
+            ("annotations", "argocd.argoproj.io/tracking-id"),
+        ] {
+            let mut secret = unmarked.clone();
+            secret["metadata"] = json!({"name": "db", field: {key: "a"}});
+            ensure!(create(bed, namespace, &secret).await?.starts_with("refused"), "{secret}");
         }
 
         create_namespace(bed, "unwatched").await?;
@@ -60,13 +71,20 @@ async fn updates(bed: &Testbed, namespace: &str) -> Result<()> {
 fn values() -> Vec<(String, bool)> {
     let mut all = vec![("x".repeat(1_000_000), false), (format!("{}{INSIDE}", "x".repeat(100_000)), true)];
 
-    for path in ["a/b", "a/bc", "~/bcd"] {
+    for path in ["a/b", "ab/c", "abc/d", "abcd/e", "~/bcd"] {
         all.extend([(format!("vault:{path}#k"), true), (format!("vault:{path}"), false)]);
         for before in ["", "}", "é", "a#b"] {
             all.push((format!("{before}${{vault:{path}#k}}"), true));
             all.push((format!("{before}${{vault:{path}:key}} # of Kafka"), false));
             all.push((format!("{before}${{vault://{path}#k}}"), false));
+            all.push((format!("{before}$${{vault:{path}#k}}"), false));
+            all.push((format!("{before}${{vault:{path}:key}}\nb=${{vault:{path}#k}}"), true));
         }
+
+        for end in [" #", "\n#"] {
+            all.push((format!("vault:{path}{end}"), false));
+        }
+        all.push((format!("vault:{}#1", path.replace('/', "user")), false));
     }
 
     let of_others =

@@ -59,6 +59,10 @@ fn objects() -> Vec<(Value, &'static str)> {
     of_pipeline["spec"]["template"]["spec"] = with_env(&[("MESSAGE", "Use ${vault:a/b#k} for the login")]);
     of_pipeline["spec"]["template"]["spec"]["restartPolicy"] = json!("Never");
 
+    let mut migration = of_pipeline.clone();
+    migration["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] =
+        json!("host=db password=${vault:a/b#k}");
+
     let mut of_bank_vaults = forgotten.clone();
     of_bank_vaults["metadata"]["annotations"]["vault.security.banzaicloud.io/vault-role"] = json!("a");
     let mut of_vault = plain(&[], "vault:1.19");
@@ -81,6 +85,7 @@ fn objects() -> Vec<(Value, &'static str)> {
         (plain(&[("refresh", "1")], "text"), "passed"),
     ];
 
+    all.push((migration, HAS_REFERENCE));
     let kinds = ["Deployment", "StatefulSet", "DaemonSet", "CronJob"];
     all.extend(kinds.map(|kind| (workload(kind, &forgotten), HAS_REFERENCE)));
 
@@ -88,7 +93,13 @@ fn objects() -> Vec<(Value, &'static str)> {
     let of_others = ["vault://secret/app#a", "${vault:secret/a:key}#", "vault:a/b#k is wrong"];
     all.extend(texts.into_iter().chain(of_others).map(|text| (workload("Deployment", &plain(&[], text)), "passed")));
 
-    let exemptions = [("unresolved-references", "ignore"), ("literal-env", "true"), ("init-container", "install")];
+    all.push((
+        workload("Deployment", &plain(&[("init-container", "install")], REFERENCE)),
+        "has its own init container",
+    ));
+    all.push((workload("Deployment", &plain(&[("init-container", "app")], REFERENCE)), "passed"));
+
+    let exemptions = [("unresolved-references", "ignore"), ("literal-env", "true")];
     all.extend(exemptions.map(|option| (plain(&[option], REFERENCE), "passed")));
     all
 }

@@ -34,7 +34,8 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
         wait_for(bed, &release.namespace, &misplaced, OUTSIDE).await?;
         is_as_in_the_manual(release, &misplaced).await?;
 
-        let objects = [on_workloads(), without_prefix(), with_own_containers()].concat();
+        let marked = on_workload("annotations", &format!("{PREFIX}references"), "allowed", &with_secret(&[]));
+        let objects = [on_workloads(), without_prefix(), with_own_containers(), vec![(marked, PASSED)]].concat();
         let noted = noted_by_lint(bed, &objects)?;
         for ((object, words), is_noted) in objects.iter().zip(noted) {
             let result = create(bed, &release.namespace, object).await?;

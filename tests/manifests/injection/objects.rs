@@ -69,7 +69,7 @@ async fn named_objects(release: &Release<'_>) -> Result<()> {
     }
 
     let excludes = &stored["metadata"]["annotations"]["backup.velero.io/backup-volumes-excludes"];
-    ensure!(*excludes == "vault-credentials,vault-env,password,config", "{excludes}");
+    ensure!(*excludes == "vault-credentials,vault-env,password,config,vault-kubelet", "{excludes}");
 
     let description = "secret/db required volume password 420\nconfigmap/web optional volume config 365 a a$$(A)\n\
                        container app\nmount password \nmount config a$$(A)\nconfigmap/all required envFrom P_\n\

@@ -6,7 +6,7 @@ use testbed::Testbed;
 
 use super::label_removal::{outcome, workload};
 use super::missing_label::{create, plain, wait_for};
-use super::{PREFIX, create_namespace, pod, post, with_env, with_release};
+use super::{PREFIX, create_namespace, dry_run, pod, post, with_env, with_release};
 
 const NAMESPACE: &str = "faults-apps";
 const REFERENCE: &str = "vault:secret/a#k";
@@ -34,6 +34,17 @@ pub(super) async fn go_on(bed: &Testbed) -> Result<()> {
 
             keeps_running(bed, &format!("{deployments}/old-{index}"), &deployment, words).await?;
         }
+
+        let further_key = json!({"metadata": {"annotations": {format!("{PREFIX}keep"): "true"}}});
+        let result = patch(bed, &format!("{deployments}/old-2"), http::Method::PATCH, &further_key).await?;
+        ensure!(result.starts_with("refused"), "{result}");
+
+        let mut restored = renamed(faults().remove(0).0);
+        restored["metadata"]["labels"] = json!({"velero.io/restore-name": "a"});
+        ensure!(create(bed, NAMESPACE, &restored).await?.starts_with("warned"), "a restore is refused");
+
+        let marked_pod = pod(&[("references", "allowed")], json!({}));
+        dry_run(bed, NAMESPACE, &marked_pod).await?.map_err(anyhow::Error::msg)?;
 
         for object in without_a_fault() {
             let result = create(bed, NAMESPACE, &renamed(object.clone())).await?;
@@ -91,7 +102,15 @@ pub(super) fn faults() -> Vec<(Value, &'static str)> {
 fn without_a_fault() -> Vec<Value> {
     let labelled = |kind, options, value| workload(kind, &pod(options, with_env(&[("A", value)])));
 
+    // As `commonAnnotations` of a chart give it.
+    let marked = |mut object: Value| {
+        object["metadata"]["annotations"] = json!({format!("{PREFIX}references"): "allowed"});
+        object
+    };
+
     vec![
+        marked(labelled("StatefulSet", &[], REFERENCE)),
+        marked(workload("Deployment", &plain(&[("references", "allowed")], "a"))),
         labelled("CronJob", &[], LEASED),
         labelled("Deployment", &[("keep", "false")], LEASED),
         labelled("Deployment", &[("keep", "true")], LEASED),

@@ -127,7 +127,7 @@ pub(super) fn removed_defaults() -> Result<()> {
 
 pub(super) fn key_exchange() -> Result<()> {
     const EVERYTHING: &str = "--set=injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a,\
-                              watcher.enabled=true,watcher.namespaces=a";
+                              watcher.enabled=true,watcher.namespaces=a,watcher.vault.mount=a";
 
     let with_variable = |value: &str| -> Result<Vec<Value>> {
         let mut objects = rendered("a", &[ENABLED, EVERYTHING, &format!("--set=vault.keyExchange={value}")])?;

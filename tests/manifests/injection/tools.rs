@@ -48,10 +48,17 @@ pub(super) async fn refuse_slips(bed: &Testbed) -> Result<()> {
             bed.kubectl(&["delete", "deployment/web", NAMESPACE]).await?;
         }
 
-        // Helm adds the label by which the policy finds the Secret.
+        // Helm gives a hook no label. The other tools apply what `helm template` prints.
         let data = json!({"k": "${vault:secret/shop/db#password}"});
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": data});
-        ensure_refused(bed, Tool::Helm, &secret, "--post-renderer").await?;
+        for (tool, metadata) in [
+            (Tool::Helm, json!({"name": "db"})),
+            (Tool::Helm, json!({"name": "db", "annotations": {"helm.sh/hook": "pre-upgrade"}})),
+            (Tool::Kubectl, json!({"name": "db", "labels": {"helm.sh/chart": "web-1.0.0"}})),
+            (Tool::Flux, json!({"name": "db", "labels": {"helm.sh/chart": "web-1.0.0"}})),
+        ] {
+            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data});
+            ensure_refused(bed, tool, &secret, "--post-renderer").await?;
+        }
         done(bed, &["uninstall", "web", NAMESPACE]).await.map(drop)
     })
     .await

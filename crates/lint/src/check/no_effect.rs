@@ -70,8 +70,7 @@ pub(super) fn check(objects: &[Object<'_>], findings: &mut Findings) {
             continue;
         }
         for entry in entries(object.node) {
-            let is_mark = !entry.is_label && entry.key.strip_prefix(PREFIX) == Some(MARK.0);
-            if entry.key.starts_with(DOMAIN) && !is_mark && !in_templates.contains(&(entry.key, entry.value.text())) {
+            if entry.key.starts_with(DOMAIN) && !in_templates.contains(&(entry.key, entry.value.text())) {
                 findings.add(entry.location(object), message::on_other_kind(object.kind));
             }
         }
@@ -171,7 +170,9 @@ fn entries(holder: &Node) -> Vec<Entry<'_>> {
     let mut all = Vec::new();
     for (field, is_label) in [("labels", true), ("annotations", false)] {
         for (key, value) in holder.at(&["metadata", field]).into_iter().flat_map(Node::entries) {
-            if key.starts_with(DOMAIN) || key.starts_with("vault-") {
+            // A chart's `commonAnnotations` give the mark to each object.
+            let is_mark = !is_label && key.strip_prefix(PREFIX) == Some(MARK.0);
+            if (key.starts_with(DOMAIN) || key.starts_with("vault-")) && !is_mark {
                 all.push(Entry { is_label, key, value });
             }
         }

@@ -322,6 +322,7 @@ fn written_bindings_are_never_ignored() {
     for lines in [
         "binding: {path: /a}",
         "binding.path: /a",
+        "bindingsPath: /a",
         "bindnigs: {path: /a}",
         "  bindings: {path: /a}",
         "bindings: {path: $UNSET}",

@@ -16,11 +16,12 @@ pub(crate) fn nearest<'c>(key: &str, candidates: impl Iterator<Item = &'c str>) 
     })
 }
 
-/// Whether a part of the full `key` is `name`, or a misspelling of it.
+/// Whether a part of the full `key` starts with `name`, or is a misspelling of it.
 pub(crate) fn resembles(key: &str, name: &str) -> bool {
     const TYPOS_MAX: usize = 2;
 
-    key.to_lowercase().split('.').any(|part| part.len() <= 2 * name.len() && osa_distance(part, name) <= TYPOS_MAX)
+    let is_misspelt = |part: &str| part.len() <= 2 * name.len() && osa_distance(part, name) <= TYPOS_MAX;
+    key.to_lowercase().split('.').any(|part| part.starts_with(name) || is_misspelt(part))
 }
 
 fn last(key: &str) -> &str {
