@@ -16,6 +16,7 @@ pub(super) struct Allowed {
 }
 
 pub(super) const ALLOWED: &[Allowed] = &[
+    Allowed { what: "a variable needs a new kubelet", profiles: &Profile::ALL, covers: checks_kubelet },
     Allowed { what: "a reference to a null key stops the pod", profiles: &Profile::ALL, covers: has_null_reference },
     Allowed { what: "a whole secret leaves out a null key", profiles: &Profile::ALL, covers: lacks_null_key },
     Allowed { what: "single quotes get the escapes of YAML", profiles: &Profile::ALL, covers: has_yaml_escapes },
@@ -26,6 +27,12 @@ pub(super) const ALLOWED: &[Allowed] = &[
         covers: leaves_out_a_reference,
     },
 ];
+
+fn checks_kubelet(difference: &Difference<'_>) -> bool {
+    let names = [" variable VAULT_NEEDS_KUBELET_1_35", " /.vault-kubelet"];
+
+    difference.old.is_none() && names.iter().any(|name| difference.name.ends_with(name))
+}
 
 fn has_null_reference(difference: &Difference<'_>) -> bool {
     difference.workload.pod.to_string().contains("#nothing") && never_starts(difference)

@@ -90,7 +90,10 @@ impl Workload {
         if self.kind != Kind::Job {
             spec["selector"] = json!({"matchLabels": {"app": self.name}});
         }
-        json!({"apiVersion": version, "kind": kind, "metadata": {"name": self.name}, "spec": spec})
+
+        // The pods of a workload that had its fault before the upgrade must go on. This does not reach them.
+        let metadata = json!({"name": self.name, "annotations": {format!("{PREFIX}unresolved-references"): "ignore"}});
+        json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
     }
 }
 

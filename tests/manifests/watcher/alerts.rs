@@ -108,14 +108,22 @@ async fn start(bed: &Testbed, shell: &Shell, situations: &[Situation]) -> Result
     for situation in situations {
         shell.one(&format!("vault kv put {SECRET}/{} password=first", situation.name())).await?;
 
-        let mut workload = situation.workload.clone();
+        let mut workload = on_purpose(situation.workload.clone());
         workload["metadata"]["labels"]["app"] = json!(situation.name());
         workloads.push(workload);
     }
     apply(bed, &workloads).await?;
 
-    let preview = file(bed, "preview.json", &with_own_secret("no-label", "none", &[]).to_string())?;
+    let preview = file(bed, "preview.json", &on_purpose(with_own_secret("no-label", "none", &[])).to_string())?;
     bed.kubectl(&["-n", "preview", "apply", "-f", &preview]).await.map(drop)
+}
+
+/// The API server would refuse some of these workloads. On a Deployment, this does not reach the pods.
+fn on_purpose(mut workload: Value) -> Value {
+    if workload["kind"] == "Deployment" {
+        workload["metadata"]["annotations"]["pod.boostport.com/vault-unresolved-references"] = json!("ignore");
+    }
+    workload
 }
 
 fn expected_alerts(situations: &[Situation]) -> BTreeSet<String> {
