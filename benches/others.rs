@@ -98,12 +98,13 @@ fn pod(containers: usize, value: &str) -> Object {
     Object { api: "api", resource: "pods", body: template(containers, value).to_string() }
 }
 
+/// It is a dry run, because the work of its controller would delay the next request on two cores.
 fn deployment(containers: usize) -> Object {
     let template = template(containers, ORDINARY);
     let spec = json!({"replicas": 0, "selector": {"matchLabels": {"app": "web"}}, "template": template});
     let body = json!({"metadata": template["metadata"], "spec": spec}).to_string();
 
-    Object { api: "apis/apps", resource: "deployments", body }
+    Object { api: "apis/apps", resource: "deployments?dryRun=All", body }
 }
 
 /// The policies search no other Secret. It is a dry run, because etcd would keep hundreds of mebibytes.

@@ -87,7 +87,13 @@ variables:
         variables.objects.exists(one, one.metadata.?annotations[?name].orValue('') == 'ignore') ||
         variables.annotations[0][?name].orValue('') == 'ignore' &&
           !(variables.removesLabel && variables.annotations[1][?name].orValue('') == 'ignore'))
-  # Most objects end here. A Rollout with workloadRef has no containers.
+  # What Velero restores has existed before.
+  - name: isUsersOwn
+    expression: |-
+      size(dyn(object).metadata.?ownerReferences.orValue([])) == 0 && (variables.refuses || !variables.isPod) &&
+        !(request.operation == 'CREATE' && dyn(object).metadata.?labels[?'velero.io/restore-name'].hasValue())
+  # Most objects end here. Only the policy that could report a new object's reference searches its variables.
+  # A Rollout with workloadRef has no containers.
   - name: isChecked
     expression: |-
       variables.watched && (
@@ -95,7 +101,7 @@ variables:
         variables.annotations[0].exists(key, key.contains('vault')) ||
         variables.outside[0].exists(own, own.?labels.orValue({}).exists(key, key.contains('vault')) ||
           own.?annotations.orValue({}).exists(key, key.contains('vault'))) ||
-        variables.hasReferences[0]
+        (variables.refuses == variables.isUsersOwn || !variables.refuses && size(variables.objects) > 1) && variables.hasReferences[0]
       ) && size(variables.containers[0]) > 0 && !variables.isOnPurpose
   - name: isOurs
     expression: variables.indexes.map(i, variables.isLabelled[i] || variables.markers[i] != '')
@@ -243,11 +249,6 @@ variables:
         : '')
 
   # The policy that refuses reports what only the new object has, if a user has written that. The other one reports the rest.
-  # What Velero restores has existed before.
-  - name: isUsersOwn
-    expression: |-
-      size(dyn(object).metadata.?ownerReferences.orValue([])) == 0 && (variables.refuses || !variables.isPod) &&
-        !(request.operation == 'CREATE' && dyn(object).metadata.?labels[?'velero.io/restore-name'].hasValue())
   - name: reported
     expression: |-
       [[true], [true, false], [true, true]].filter(found, variables.refuses == (variables.isUsersOwn && found != [true, true]))

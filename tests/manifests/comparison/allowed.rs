@@ -5,7 +5,7 @@
 
 use super::difference::Difference;
 use super::profile::Profile;
-use super::view::ADMITTED;
+use super::view::{ADMITTED, WARNINGS};
 use super::workload::items;
 
 pub(super) struct Allowed {
@@ -17,6 +17,12 @@ pub(super) struct Allowed {
 
 pub(super) const ALLOWED: &[Allowed] = &[
     Allowed { what: "a variable needs a new kubelet", profiles: &Profile::ALL, covers: checks_kubelet },
+    Allowed { what: "a warning has other words", profiles: &[Profile::Readme], covers: rewords_a_warning },
+    Allowed {
+        what: "a pod without an owner is refused if its login is off",
+        profiles: &[Profile::Readme, Profile::NoController],
+        covers: lacks_its_login,
+    },
     Allowed { what: "a reference to a null key stops the pod", profiles: &Profile::ALL, covers: has_null_reference },
     Allowed { what: "a whole secret leaves out a null key", profiles: &Profile::ALL, covers: lacks_null_key },
     Allowed { what: "single quotes get the escapes of YAML", profiles: &Profile::ALL, covers: has_yaml_escapes },
@@ -32,6 +38,16 @@ fn checks_kubelet(difference: &Difference<'_>) -> bool {
     let names = [" variable VAULT_NEEDS_KUBELET_1_35", " /.vault-kubelet"];
 
     difference.old.is_none() && names.iter().any(|name| difference.name.ends_with(name))
+}
+
+fn rewords_a_warning(difference: &Difference<'_>) -> bool {
+    let warns = |text: &Option<String>| text.as_ref().is_some_and(|text| text.contains("becomes its password"));
+
+    difference.name == WARNINGS && warns(&difference.old) && warns(&difference.new)
+}
+
+fn lacks_its_login(difference: &Difference<'_>) -> bool {
+    !difference.profile.logins().contains(&difference.workload.login) && difference.is(ADMITTED, "true", "false")
 }
 
 fn has_null_reference(difference: &Difference<'_>) -> bool {
