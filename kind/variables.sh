@@ -60,5 +60,5 @@ check_variables() {
     await postgres://app:second@db inside app 'echo "$URL"'
 
     # The kubelet would drop the carriage return, so the init container refuses the value.
-    await "carriage return" kubectl -n shop describe pod crlf
+    await "cannot put into a variable" kubectl -n shop describe pod crlf
 }
