@@ -13,18 +13,31 @@ sandboxed_test!(timeout_does_not_hide_the_earlier_error, async {
 
 sandboxed_test!(connection_errors_have_address_and_advice, async {
     let tls = FakeVault::with_tls().await;
-    let plain = FakeVault::good().await;
-    let wants_tls =
-        FakeVault::start(|_, _| Answer::Json(400, "Client sent an HTTP request to an HTTPS server.".into())).await;
-    let init = Init::listening(&[]).await;
-    for (address, words, advice) in [
+    have_address_and_advice([
         ("http://127.0.0.1:1".to_owned(), "refused", "NetworkPolicy"),
         ("https://vault.invalid:8200".to_owned(), "cannot resolve vault.invalid", "resolve that name"),
         (tls.address(), "UnknownIssuer", "VAULT_CACERT"),
+    ])
+    .await;
+});
+
+sandboxed_test!(wrong_scheme_has_address_and_advice, async {
+    let tls = FakeVault::with_tls().await;
+    let plain = FakeVault::good().await;
+    let wants_tls =
+        FakeVault::start(|_, _| Answer::Json(400, "Client sent an HTTP request to an HTTPS server.".into())).await;
+    have_address_and_advice([
         (tls.address().replace("https", "http"), "speaks https", "Correct http://"),
         (wants_tls.address(), "speaks https", "Correct http://"),
         (plain.address().replace("http", "https"), "speaks http", "Correct http://"),
-    ] {
+    ])
+    .await;
+});
+
+/// The init container may try each address for ten seconds, so more of them would come close to the limit of a case.
+async fn have_address_and_advice(addresses: [(String, &str, &str); 3]) {
+    let init = Init::listening(&[]).await;
+    for (address, words, advice) in addresses {
         let reply = post(push_body(&address, "")).await;
         let remedy = wire::answer::parse_remedy(&reply.body).unwrap_or_default();
         let cause = reply.body.lines().next().unwrap();
@@ -32,7 +45,7 @@ sandboxed_test!(connection_errors_have_address_and_advice, async {
         assert!(remedy.contains(advice), "{address} {reply:?}");
     }
     init.stop().await;
-});
+}
 
 sandboxed_test!(push_waits_for_vault_to_recover, async {
     let vault = FakeVault::start(|path, before| match (path, before) {
