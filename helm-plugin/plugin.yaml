@@ -6,4 +6,5 @@ version: 0.10.0
 runtime: subprocess
 runtimeConfig:
   platformCommand:
-    - command: ${HELM_PLUGIN_DIR}/post-render
+    - command: kubernetes-vault
+      args: [post-render]

@@ -7,9 +7,8 @@ mod bindings;
 mod control_socket;
 mod deliveries;
 mod error;
-pub(crate) mod identity;
+mod identity;
 mod monitoring;
-pub(crate) mod options;
 pub mod peers;
 mod raft_node;
 mod shutdown;
@@ -50,8 +49,10 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
     let metrics = Arc::new(Metrics::new(clock.clone())?);
     let tasks = Tasks::default();
 
-    let (files, serves_mirror_pods) = (config.required_bindings()?, config.accepted_risks.no_bindings);
-    let rules = bindings::start(files, &config.vault.wrapping_ttl, serves_mirror_pods, &metrics, &tasks)?;
+    let rules = match config.required_bindings()? {
+        Some(files) => bindings::start(files, &config.vault.wrapping_ttl, &metrics, &tasks)?,
+        None => bindings::without_files(&config),
+    };
     let kube = client::connect().await?;
     let (rules, updates) = bindings::namespaces::add_to(rules, kube.clone()).await;
     tasks.spawn(updates);

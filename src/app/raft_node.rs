@@ -10,8 +10,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::error::Error;
+use super::identity;
 use super::peers::{PORT, Peers, TlsNetwork};
-use super::{identity, options};
 use config::Config;
 use delivery::ports::Leadership;
 use domain::ids::{BootId, NodeId, PodUid};

@@ -16,16 +16,10 @@ use crate::tasks::Tasks;
 use crate::tls_reload;
 use config::{ClientCas, Config, PrometheusTls, ServingCertificate};
 use delivery::clock::Clock;
-use domain::ids::Timestamp;
-use tls::{self, ConfiguredFile, ScraperCas, ServerCertificate};
+use options::certificates::{METRICS_CA_BACKENDS, read_cas, read_certificate};
+use tls::{self, ScraperCas, ServerCertificate};
 use util::files::WatchedFiles;
 use vault::{CertificateRequest, Handle, IssuedCertificate};
-
-const CERT: &str = "prometheus.tls.certFile";
-const KEY: &str = "prometheus.tls.certKey";
-const CA: &str = "prometheus.tls.caCert";
-/// The configuration key for error messages.
-pub(crate) const CA_BACKENDS: &str = "prometheus.tls.vaultCABackends";
 
 /// The parts of the TLS configuration.
 struct Parts {
@@ -82,7 +76,12 @@ impl MetricsTls {
                 tasks.spawn(async move {
                     let failing = |failing| own.metrics.tls_reloaded(TlsUse::MetricsClients, failing);
                     vault
-                        .run_ca_polling(CA_BACKENDS, &mounts, |bundle| own.trust_cas_from_vault(bundle), failing)
+                        .run_ca_polling(
+                            METRICS_CA_BACKENDS,
+                            &mounts,
+                            |bundle| own.trust_cas_from_vault(bundle),
+                            failing,
+                        )
                         .await;
                 });
             }
@@ -184,16 +183,6 @@ impl MetricsTls {
         self.config.send_replace(Some(tls::scraper_config(certificate, clients)?));
         Ok(())
     }
-}
-
-/// Reads `prometheus.tls.certFile` and `prometheus.tls.certKey`, which must be valid at `now`.
-pub(crate) fn read_certificate(cert: &Path, key: &Path, now: Timestamp) -> Result<ServerCertificate, tls::Error> {
-    ServerCertificate::from_files(&ConfiguredFile::new(CERT, cert), &ConfiguredFile::new(KEY, key), now)
-}
-
-/// Reads `prometheus.tls.caCert`.
-pub(crate) fn read_cas(path: &Path) -> Result<ScraperCas, tls::Error> {
-    ScraperCas::from_file(&ConfiguredFile::new(CA, path))
 }
 
 /// The pod's IP address: from the downward API, or the source address of packets to the API server (none is sent).

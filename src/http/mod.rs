@@ -1,24 +1,15 @@
 //! The two HTTP servers: metrics on `prometheus.address`, and the kubelet's probes on `health.address`. [`start`]
 //! starts both. Their content comes from `app/monitoring`.
 
-mod endpoints;
-pub(crate) mod metrics_tls;
-mod server;
-#[cfg(test)]
-mod tests;
+mod metrics_tls;
 
 use std::io;
 use std::sync::Arc;
 
-use axum::Router;
-use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
+use http_server::bind::bind_configured;
+use http_server::{Endpoints, Options, RejectionObserver, Router, health_routes, metrics_routes, serve};
 
-pub(crate) use self::endpoints::{Endpoints, ProbeError};
-use self::endpoints::{health_routes, metrics_routes};
 use self::metrics_tls::MetricsTls;
-use self::server::{Options, RejectionObserver, serve};
-use crate::bind::bind_configured;
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::{Config, ListenAddr};
@@ -53,13 +44,6 @@ pub(crate) async fn start(
     });
 
     Ok(())
-}
-
-/// For the watcher, which has no TLS and so needs no second port.
-pub(crate) async fn serve_on_one_port(listener: TcpListener, endpoints: Arc<dyn Endpoints>, stop: CancellationToken) {
-    let routes = health_routes(endpoints.clone()).merge(metrics_routes(endpoints));
-
-    serve(listener, routes, Options::default(), stop).await;
 }
 
 /// An address that cannot be bound is only a warning: pods still get their secrets.

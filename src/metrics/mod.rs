@@ -1,4 +1,4 @@
-//! All metrics of the controller. Those of the watcher are in `crates/watcher`.
+//! All metrics of the controller. Those of the watcher are in `crates/commands/watcher`.
 //!
 //! To add one, add a field to the file of its subject (`delivery.rs`, `cluster.rs`, ...) and register it in `new`
 //! there; then update docs/metrics.md, which is generated from the descriptions. Every label must have a bounded number

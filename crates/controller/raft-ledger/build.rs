@@ -7,11 +7,11 @@ fn main() {
         println!("cargo::rerun-if-env-changed={variable}");
     }
 
-    let is_program = var_os("CARGO_PKG_NAME").is_some_and(|name| name == "kubernetes-vault");
+    let is_program = var_os("CARGO_PKG_NAME").is_some_and(|name| name == "kubernetes-vault-controller");
     match var_os("ROCKSDB_LIB_DIR") {
         None if is_program => println!(
             "cargo::warning=RocksDB is compiled now, which takes 13 minutes on two cores. A prebuilt library avoids \
-             this: see docs/install-the-command.md"
+             this: see docs/contributing/building.md"
         ),
         // Lets the program find a shared library at run time.
         Some(dir) if var_os("ROCKSDB_STATIC").is_none() => {

@@ -2,9 +2,11 @@
 //!
 //! The admission policies have the same rules in CEL. `cases.tsv` binds both, and lists where they differ.
 
+pub mod all_keys;
 pub mod certificate;
 pub mod description;
 pub mod encoding;
+pub mod entries;
 pub mod expansion;
 #[cfg(test)]
 mod fuzz;

@@ -10,6 +10,9 @@ use crate::variable::is_reference;
 /// The start of each of our labels and annotations.
 pub const PREFIX: &str = "pod.boostport.com/vault-";
 
+/// The cluster puts these into each namespace.
+pub const CA_BUNDLES: [&str; 2] = ["configmap/kube-root-ca.crt", "configmap/openshift-service-ca.crt"];
+
 /// These variables tell our containers which secrets to read.
 pub const SECRET_VARIABLES: [&str; 3] = ["SECRET_ENV", "SECRET_FILES", "SECRET_RESOLVE"];
 

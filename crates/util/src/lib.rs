@@ -8,4 +8,6 @@ pub mod clock;
 pub mod connection_limit;
 pub mod files;
 pub mod log_limit;
+pub mod output;
 pub mod print;
+pub mod runtime;

@@ -2,7 +2,7 @@
 //! sets `NO_COLOR` (<https://no-color.org>).
 
 use std::ffi::OsStr;
-use std::io::{self, IsTerminal};
+use std::io::IsTerminal;
 
 use serde::Serialize;
 
@@ -10,6 +10,9 @@ pub const WIDTH: usize = 80;
 
 /// Enough characters to tell a few random ids apart.
 const NARROWEST: usize = 8;
+
+/// A longer cell is printed whole, and does not widen the other rows.
+const COLUMN_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum View {
@@ -63,9 +66,24 @@ impl Paint {
     }
 }
 
-pub fn out(text: &str) {
-    // A closed pipe is no failure: the reader has seen enough (`| head`).
-    let _ = io::Write::write_all(&mut io::stdout(), text.as_bytes());
+/// A name must not forge a line, or control the terminal. YAML also breaks a line at the two separators.
+pub fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'), " ")
+}
+
+/// A table whose cells come from others, and are never cut. All rows must have the same number of cells.
+pub fn aligned(rows: &[Vec<String>]) -> String {
+    let width = |column: usize| rows.iter().map(|row| chars(&row[column]).min(COLUMN_MAX)).max().unwrap_or_default();
+    let widths: Vec<usize> = (0..rows.first().map_or(0, Vec::len)).map(width).collect();
+
+    let mut text = String::new();
+    for row in rows {
+        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        text += printable(&cells.join("  ")).trim_end();
+        text.push('\n');
+    }
+
+    text
 }
 
 pub fn pretty(value: &impl Serialize) -> String {

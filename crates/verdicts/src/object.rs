@@ -7,6 +7,7 @@ use references::pod::{ContainerView, PREFIX, PodView, SECRET_VARIABLES, Value, i
 use serde::Deserialize;
 
 use crate::volume::{Field, Volume};
+use crate::workloads::Name;
 
 const BANK_VAULTS_PREFIXES: [&str; 2] = ["vault.security.banzaicloud.io/", "secrets-webhook.security.bank-vaults.io/"];
 
@@ -155,6 +156,28 @@ impl PodObject {
 
     pub fn labels(&self) -> &BTreeMap<String, String> {
         &self.metadata.labels
+    }
+
+    /// A pod without an owner is its own workload.
+    pub fn workload(&self) -> Name {
+        let own =
+            || Name { namespace: self.namespace().to_owned(), kind: "Pod".to_owned(), name: self.name().to_owned() };
+
+        crate::pod::workload(self).unwrap_or_else(own)
+    }
+
+    /// Whether the pod reads a Secret or ConfigMap in which no init container of ours has looked for references.
+    pub fn reads_unchecked_object(&self) -> bool {
+        let is_from_object = |variable: &Variable| {
+            variable
+                .value_from
+                .as_ref()
+                .is_some_and(|from| from.secret_key_ref.is_some() || from.config_map_key_ref.is_some())
+        };
+        let has_variable = self.containers().any(|one| !one.env_from.is_empty() || one.env.iter().any(is_from_object));
+        let reads_object = has_variable || self.spec.volumes.iter().any(Volume::has_object);
+
+        reads_object && !self.has_label() && !self.view().allows_references_as_text() && !self.is_only_for_bank_vaults()
     }
 
     /// bank-vaults has the same form of references, and resolves them when a container starts.

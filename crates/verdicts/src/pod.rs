@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use references::Source;
+use references::all_keys::{self, AllKeys, InvalidLine};
 use references::pod::PodView;
 use references::summary::{Incomplete, Kind, Secret, Summary, certificate_expiry_in};
 
@@ -42,7 +43,10 @@ pub struct Pod {
     /// One of our containers has started again, and has then read the annotations as they were at that time.
     pub(crate) has_restarted: bool,
     pub(crate) unresolved: Vec<Verdict>,
-    pub(crate) warnings: Vec<Verdict>,
+    /// The wrong values with which the pod has started, as its init containers report them.
+    pub warnings: Vec<Verdict>,
+    /// The secrets of `vault-all-keys`, without the keys for which a container has a variable of its own.
+    pub(crate) all_keys: Result<Vec<AllKeys>, InvalidLine>,
     pub(crate) declared: Declared,
     pub(crate) hand_written: HandWritten,
     /// The init container has published this. It is empty if it has not.
@@ -119,7 +123,7 @@ impl Pod {
         let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
 
         Some(Self {
-            workload: workload(object).unwrap_or_else(|| name.clone()),
+            workload: object.workload(),
             name,
             uid: metadata.uid.clone(),
             resource_version: metadata.resource_version.clone(),
@@ -134,6 +138,7 @@ impl Pod {
             has_restarted,
             unresolved,
             warnings: init.map(|init| warnings::of(object, init)).unwrap_or_default(),
+            all_keys: wanted_keys(object, &view),
             declared,
             hand_written,
             at_start,
@@ -279,6 +284,22 @@ fn setting(view: &PodView<'_>, name: &str) -> Option<String> {
     Some(view.text_of(init, name).unwrap_or_default().to_owned())
 }
 
+fn wanted_keys(pod: &PodObject, view: &PodView<'_>) -> Result<Vec<AllKeys>, InvalidLine> {
+    let mut all = all_keys::parse(view.option(all_keys::NAME))?;
+
+    for wanted in &mut all {
+        wanted.source.expand_store(setting(view, references::STORE_VARIABLE).as_deref()).map_err(|_| InvalidLine)?;
+
+        // Such a variable overrides that of `envFrom`, so the pod does not read the key.
+        let variables = pod.spec.containers.iter().flat_map(|container| &container.env);
+        variables
+            .filter(|variable| variable.value_from.is_none())
+            .for_each(|variable| wanted.leave_out(&variable.name));
+    }
+
+    Ok(all)
+}
+
 fn has_long_refresh_interval(view: &PodView<'_>) -> bool {
     let Some(text) = setting(view, "SECRET_REFRESH_INTERVAL") else { return false };
 
@@ -344,7 +365,7 @@ fn lacks_role_id(pod: &PodObject, init: &ContainerStatus) -> Option<Evidence> {
 }
 
 /// The name of a ReplicaSet is that of its owner and the hash in a label, which saves a list of all ReplicaSets.
-fn workload(pod: &PodObject) -> Option<Name> {
+pub(crate) fn workload(pod: &PodObject) -> Option<Name> {
     let owner = pod.metadata.owner_references.iter().find(|owner| owner.controller)?;
     let above = [("Deployment", "pod-template-hash"), ("Rollout", "rollouts-pod-template-hash")];
     let above = above.into_iter().filter(|_| owner.kind == "ReplicaSet").find_map(|(kind, label)| {

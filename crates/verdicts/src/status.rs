@@ -81,7 +81,7 @@ impl Pod {
             }
         }
 
-        let state = faults.last().map_or(seen_state.shown(), |fault| fault.state);
+        let state = faults.last().map_or(seen_state, |fault| fault.state);
         let mut worst = faults.iter().filter(|fault| fault.state == state);
 
         Some(Status {
@@ -103,15 +103,9 @@ impl Pod {
     }
 
     fn certificate_expiry_seconds(&self) -> Option<i64> {
-        let own = match &self.evidence {
-            Evidence::OfSidecar(summary) => {
-                summary.sources.iter().filter_map(|secret| secret.origin.certificate_expires_seconds).min()
-            }
-            Evidence::AtStart => self.first_certificate_expiry_seconds,
-            _ => None,
-        };
+        let of_sidecar = self.summary().sources.iter().filter_map(|secret| secret.origin.certificate_expires_seconds);
 
-        own.into_iter().chain(self.hand_written.certificate_expiry_seconds).min()
+        of_sidecar.chain(self.init_certificate_expiry_seconds()).min()
     }
 
     /// A path that the pod has not read may be misspelt, so its 403 does not show a gap in the watcher's policy.

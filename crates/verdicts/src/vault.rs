@@ -58,6 +58,20 @@ impl Answers {
         self.by_source.get(&source.to_string()).unwrap_or(NOT_ASKED)
     }
 
+    /// Returns the names at the top of a KV secret, or why they are unknown.
+    pub fn key_names(&self, source: &Source) -> Result<Vec<String>, Verdict> {
+        let content = &self.about(source).content;
+        let unknown = |detail: &str, advice| Err(Verdict::new(State::Unknown, detail, advice));
+
+        match content {
+            Content::Present { keys: Some(Value::Object(keys)), .. } => Ok(keys.keys().cloned().collect()),
+            Content::KvVersion1 | Content::OtherEngine => {
+                unknown("only KV version 2 shows the keys without their values", Advice::WriteReferences)
+            }
+            _ => content.version_with([].into_iter()).and(unknown("Vault does not show the keys", Advice::SubkeysRule)),
+        }
+    }
+
     /// Takes a verdict that relies on an answer.
     pub(crate) fn unless_cached(&self, verdict: Verdict) -> Verdict {
         if self.is_from_cache && verdict.is_proven() {

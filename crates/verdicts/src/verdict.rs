@@ -12,8 +12,7 @@ use crate::selection::path_of;
 #[serde(rename_all = "lowercase")]
 pub enum State {
     Current,
-    /// Nothing shows that a container has an older value, and nothing rules it out. Users see it as `current`.
-    #[serde(rename = "current")]
+    /// Nothing shows that a container has an older value, and nothing rules it out.
     Unproven,
     Unknown,
     Failing,
@@ -21,14 +20,6 @@ pub enum State {
     Expired,
     Missing,
     Unresolved,
-}
-
-impl State {
-    /// Returns the state as the table, the exit code and the metrics count it.
-    #[must_use]
-    pub fn shown(self) -> Self {
-        if self == Self::Unproven { Self::Current } else { self }
-    }
 }
 
 impl fmt::Display for State {
@@ -128,6 +119,9 @@ pub enum Advice {
     LiteralEnv,
     ResolveEdit,
     Restore,
+    AddKey,
+    CorrectAllKeys,
+    NewCertificate,
     Restart,
     AwaitReaction,
     Refresh,
@@ -158,6 +152,7 @@ pub enum Advice {
     OtherVault,
     Unversioned,
     UncheckedKeys,
+    WriteReferences,
     UnseenObject,
     AwaitCheck,
     MaybeUnread,
@@ -201,6 +196,15 @@ impl Advice {
             }
             Self::Restore => {
                 "A new pod would not start. Write the secret again, restore it with vault kv undelete, or correct the reference."
+            }
+            Self::AddKey => {
+                "Run kubernetes-vault env-from again, and apply its Secret and its lines for the pod. To leave the key out, add --except KEY."
+            }
+            Self::CorrectAllKeys => {
+                "Correct the annotation pod.boostport.com/vault-all-keys, as kubernetes-vault env-from prints it, or remove it."
+            }
+            Self::NewCertificate => {
+                "Write a new certificate to Vault, or let the PKI engine issue it. Then restart the pods that have no sidecar."
             }
             Self::Restart => {
                 "Restart the pods, as with kubectl rollout restart. The annotation pod.boostport.com/vault-on-change does that after each change."
@@ -274,6 +278,7 @@ impl Advice {
             Self::UncheckedKeys => {
                 "Only a read of the value shows its keys, and this command reads none. To check only the other secrets, name their PATH."
             }
+            Self::WriteReferences => "Write a reference for each key yourself.",
             Self::UnseenObject => "Pass the object with --existing FILE, or name it with --no-references-in.",
             Self::AwaitCheck => {
                 "That takes a few seconds. A sidecar cannot check while Vault is down. With token_num_uses it never does, so restart such pods."

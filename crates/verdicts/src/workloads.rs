@@ -78,7 +78,7 @@ fn row(name: Name, groups: BTreeMap<Verdict, Group>) -> Row {
         });
     }
 
-    let state = secrets[0].verdict.state.shown();
+    let state = secrets[0].verdict.state;
     Row {
         name,
         state,

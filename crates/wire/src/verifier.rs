@@ -28,11 +28,26 @@ const RSA_BITS_MIN: usize = 2048;
 /// # Errors
 /// The text is not PEM, or has no certificate.
 pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
-    // Some Windows editors write a byte order mark, which would hide the first certificate.
-    let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(pem);
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let found: Result<Vec<_>, _> = pem_files(pem).flat_map(CertificateDer::pem_slice_iter).collect();
     let found = found.map_err(|_| "it is not PEM")?;
     if found.is_empty() { Err("it holds no PEM certificate") } else { Ok(found) }
+}
+
+/// Splits a text where `cat` has joined two PEM files. The parser would skip a block that does not start its line: after
+/// a file without a last line break, or after the byte order mark of a Windows editor.
+pub fn pem_files(pem: &[u8]) -> impl Iterator<Item = &[u8]> {
+    const BEGIN: &[u8] = b"-----BEGIN ";
+
+    let mut starts = vec![0];
+    for (start, _) in pem.windows(BEGIN.len()).enumerate().filter(|(_, window)| *window == BEGIN) {
+        let before = &pem[..start];
+        if before.ends_with(b"\xef\xbb\xbf") || before.trim_ascii_end().ends_with(b"-----") {
+            starts.push(start);
+        }
+    }
+
+    starts.push(pem.len());
+    (1..starts.len()).map(move |index| &pem[starts[index - 1]..starts[index]])
 }
 
 /// Verifies a server certificate by the rules of Go.

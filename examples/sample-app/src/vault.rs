@@ -13,8 +13,6 @@ use reqwest::header::HeaderValue;
 use reqwest::redirect::Policy;
 use rustify::errors::ClientError as HttpError;
 use rustls::client::WebPkiServerVerifier;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -219,9 +217,8 @@ fn tls(bundle: Option<&[u8]>, key_exchange: KeyExchange) -> Result<ClientConfig>
     match bundle {
         None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
         Some(pem) => {
-            let found: Vec<_> = CertificateDer::pem_slice_iter(pem)
-                .collect::<Result<_, _>>()
-                .map_err(|_| anyhow::anyhow!("the CA bundle is not a valid PEM bundle"))?;
+            let found =
+                wire::verifier::certificates(pem).map_err(|why| anyhow::anyhow!("the CA bundle is invalid: {why}"))?;
             let (added, _) = roots.add_parsable_certificates(found);
             ensure!(added > 0, "there is no usable certificate in the CA bundle");
         }

@@ -10,29 +10,28 @@ use tokio::time::sleep;
 
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
-use config::{BindingContents, BindingFiles, BindingsError, WrappingTtl};
+use config::{BindingContents, BindingFiles, BindingsError, Config, WrappingTtl};
 use delivery::ports::RulesReceiver;
 use domain::binding::Rules;
 use util::files::POLL_INTERVAL;
 
 /// Loads the bindings, and starts to watch their files.
 pub(super) fn start(
-    files: Option<&BindingFiles>,
+    files: &BindingFiles,
     wrapping_ttl: &WrappingTtl,
-    serves_mirror_pods: bool,
     metrics: &Arc<Metrics>,
     tasks: &Tasks,
 ) -> Result<RulesReceiver, BindingsError> {
-    let Some(files) = files.cloned() else {
-        tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
-        let rules = if serves_mirror_pods { Rules::Open } else { Rules::OpenWithoutMirrorPods };
-        return Ok(watch::Sender::new(Arc::new(rules)).subscribe());
-    };
-
-    let loader = Loader { seen: files.read(), files, wrapping_ttl: wrapping_ttl.clone() };
+    let loader = Loader { seen: files.read(), files: files.clone(), wrapping_ttl: wrapping_ttl.clone() };
     let (sender, receiver) = watch::channel(report_loaded(loader.parse()?, metrics));
     tasks.spawn(reload(loader, sender, metrics.clone()));
     Ok(receiver)
+}
+
+pub(super) fn without_files(config: &Config) -> RulesReceiver {
+    tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
+
+    watch::Sender::new(Arc::new(config.rules_without_bindings())).subscribe()
 }
 
 /// The rules, and their warnings.

@@ -29,7 +29,7 @@ impl Running {
         let files = BindingFiles { path: directory.path().to_owned(), enforce: true };
         let metrics = Arc::new(Metrics::new(Arc::new(SystemClock)).unwrap());
         let ttl = WrappingTtl::default();
-        let rules = start(Some(&files), &ttl, false, &metrics, &Tasks::default()).unwrap();
+        let rules = start(&files, &ttl, &metrics, &Tasks::default()).unwrap();
         Self { directory, rules, metrics, log, _logs: logs }
     }
 

@@ -4,8 +4,6 @@
 use std::sync::Arc;
 
 use crate::app::error::Error;
-use crate::app::options;
-use crate::bind::bind_configured;
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
 use config::Config;
@@ -13,6 +11,7 @@ use delivery::calls::{CallListener, Calls, RequestLimits};
 use delivery::ports::SecretIssuer as _;
 use delivery::push::TlsPodClient;
 use delivery::reports::{Reports, Restarts};
+use http_server::bind::bind_configured;
 use kubernetes::ca::{CaData, CaPublisher};
 use kubernetes::client::Client;
 use kubernetes::pod_tokens::PodTokens;

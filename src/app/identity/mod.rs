@@ -11,7 +11,6 @@ use tokio::time::sleep;
 
 use super::error::Error;
 use super::monitoring::state::Startup;
-use super::options::scope;
 use crate::metrics::{Metrics, TlsUse};
 use crate::tasks::Tasks;
 use crate::tls_reload;
@@ -19,13 +18,12 @@ use config::{Config, PeerIdentity, PeerPki};
 use delivery::clock::Clock;
 use delivery::ports::SecretIssuer;
 use domain::backoff;
+use options::certificates::PEERS_CA_BACKENDS;
+use options::scope;
 use tls::{self, ClusterIdentity, IssuedPeer, PEER_TTL, PeerFiles, Scope};
 use util::causes::with_causes;
 use util::files::WatchedFiles;
 use vault::{CA_PROPAGATION_TIME, CertificateRequest, Handle, IssuedCertificate, SetupError};
-
-/// The configuration key for error messages.
-pub(crate) const CA_BACKENDS: &str = "raft.tls.vaultCABackends";
 
 /// The minimum interval of log lines while the first certificate is missing. The attempts between two lines count as
 /// one renewal in the metrics.
@@ -193,7 +191,8 @@ async fn from_vault(deps: Deps<'_>, scope: Scope, pki: &PeerPki) -> ClusterIdent
             |new| issued_identity.renew(new),
         );
         let failing = |failing| issued_identity.metrics.tls_reloaded(TlsUse::Peers, failing);
-        let trust_cas = vault.run_ca_polling(CA_BACKENDS, &mounts, |bundle| issued_identity.trust_cas(bundle), failing);
+        let trust_cas =
+            vault.run_ca_polling(PEERS_CA_BACKENDS, &mounts, |bundle| issued_identity.trust_cas(bundle), failing);
 
         tokio::join!(
             renew,
@@ -259,7 +258,7 @@ async fn issue(
     origin: &str,
     cas: &[String],
 ) -> Result<IssuedPeer, SetupError> {
-    let cas = vault.ca_certificates(CA_BACKENDS, cas).await?;
+    let cas = vault.ca_certificates(PEERS_CA_BACKENDS, cas).await?;
     let issued = vault.issue_certificate(request).await.map_err(SetupError::Retryable)?;
     Ok(IssuedPeer {
         origin: origin.to_owned(),

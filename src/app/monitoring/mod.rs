@@ -10,12 +10,27 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::state::ReplicaState;
-use crate::http::{Endpoints, ProbeError};
 use crate::metrics::Metrics;
 use config::Config;
+use http_server::Endpoints;
 use kubernetes::client::Client;
 use kubernetes::peers::PeerDirectory;
 use raft_ledger::raft::status::NotReady;
+
+/// Why a probe fails.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum ProbeError {
+    #[error("the replicated ledger has not started yet")]
+    NotStarted,
+    #[error("this replica waits for {0}")]
+    Waiting(String),
+    #[error(transparent)]
+    Cluster(#[from] NotReady),
+    #[error("the watch on pods is not up to date: {0}")]
+    StaleWatch(String),
+    #[error("no pod could authenticate: {0}")]
+    NoTokens(String),
+}
 
 /// Sets the gauge of discovered nodes once, as the Go version does.
 pub(super) async fn count_discovered_nodes(kube: Client, config: Config, metrics: Arc<Metrics>) {
@@ -44,13 +59,19 @@ impl Endpoints for ReplicaState {
 
     /// Succeeds once Raft runs, or while this replica waits for something that a restart would not bring. The kubelet
     /// restarts the container if this takes too long.
-    fn started(&self) -> Result<(), ProbeError> {
+    fn started(&self) -> Result<(), String> {
         let has_started = self.raft.get().is_some() || self.startup.waits_for().is_some();
-        if has_started { Ok(()) } else { Err(ProbeError::NotStarted) }
+        if has_started { Ok(()) } else { Err(ProbeError::NotStarted.to_string()) }
     }
 
+    fn ready(&self) -> Result<(), String> {
+        self.readiness().map_err(|cause| cause.to_string())
+    }
+}
+
+impl ReplicaState {
     /// Vault's state does not count: a sealed Vault must not block a rollout. Metrics and Events report it.
-    fn ready(&self) -> Result<(), ProbeError> {
+    fn readiness(&self) -> Result<(), ProbeError> {
         let Some(raft) = self.raft.get() else {
             return Err(self.startup.waits_for().map_or(ProbeError::NotStarted, ProbeError::Waiting));
         };

@@ -8,8 +8,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle as Runtime;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::bind::bind_any;
 use domain::peers::ProbeError;
+use http_server::bind::bind_any;
 use raft_ledger::raft::gossip;
 use raft_ledger::raft::rpc::network::{Acceptor, Connection, Incoming, Network, Stream};
 use tls::{Channel, ClusterIdentity, PeerStream, PeerTlsError, explain, speaks_go_version};

@@ -19,11 +19,15 @@ mod text;
 pub(crate) use self::answer::Explanation;
 pub(crate) use self::gather::Explainer;
 pub(crate) use self::recent_events::{RecentEvents, RememberingRecorder};
-use super::output::CommandOutput;
 use diagnostics::explain::DeliveryStatus;
+use util::output::{CommandOutput, EXIT_FAILURE, EXIT_OK, EXIT_UNKNOWN};
 use util::print::View;
 
 pub(super) fn output(explanation: &Explanation, view: View) -> CommandOutput {
-    let needs_no_action = matches!(explanation.outlook, DeliveryStatus::Served | DeliveryStatus::OnItsWay);
-    CommandOutput::new(explanation, view, text::text, needs_no_action)
+    let code = match explanation.outlook {
+        DeliveryStatus::Served | DeliveryStatus::OnItsWay => EXIT_OK,
+        DeliveryStatus::Stuck => EXIT_FAILURE,
+        DeliveryStatus::Unknown => EXIT_UNKNOWN,
+    };
+    CommandOutput::new(explanation, view, text::text, code)
 }

@@ -6,9 +6,10 @@ pub(crate) mod tests;
 mod text;
 
 pub(crate) use self::answer::{Recovery, Verdict};
-use super::output::CommandOutput;
+use util::output::{CommandOutput, EXIT_FAILURE, EXIT_OK};
 use util::print::View;
 
 pub(super) fn output(recovery: &Recovery, view: View) -> CommandOutput {
-    CommandOutput::new(recovery, view, text::text, !matches!(recovery.verdict, Verdict::Refused { .. }))
+    let code = if matches!(recovery.verdict, Verdict::Refused { .. }) { EXIT_FAILURE } else { EXIT_OK };
+    CommandOutput::new(recovery, view, text::text, code)
 }

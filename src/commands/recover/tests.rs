@@ -1,10 +1,10 @@
 use super::answer::{LogPosition, Peer, Plan};
 use super::*;
-use crate::cli::{EXIT_FAILURE, EXIT_OK};
 use domain::ids::{Epoch, NodeId, Term};
 use domain::membership;
 use domain::peers::{Listed, LogId, PodState, ProbeError};
 use domain::quorum::{self, AnsweringPeer, Missing};
+use util::output::{EXIT_FAILURE, EXIT_OK};
 use util::print::{Paint, WIDTH, chars};
 
 fn text(recovery: &Recovery) -> String {

@@ -7,9 +7,10 @@ mod text;
 
 pub use self::answer::WAITS_TOO_LONG;
 pub(crate) use self::answer::{Ledger, Log, Member, MemberKind, Progress, Role, Status, Storage, Waiting};
-use super::output::CommandOutput;
+use util::output::{CommandOutput, EXIT_FAILURE, EXIT_OK};
 use util::print::View;
 
 pub(super) fn output(status: &Status, view: View) -> CommandOutput {
-    CommandOutput::new(status, view, text::text, status.problems().is_empty())
+    let code = if status.problems().is_empty() { EXIT_OK } else { EXIT_FAILURE };
+    CommandOutput::new(status, view, text::text, code)
 }

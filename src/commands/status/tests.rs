@@ -1,6 +1,6 @@
 use super::text::{size, waiting};
 use super::*;
-use crate::cli::{EXIT_FAILURE, EXIT_OK};
+use util::output::{EXIT_FAILURE, EXIT_OK};
 use util::print::{Paint, WIDTH, chars};
 
 /// The status of a healthy leader.

@@ -33,7 +33,7 @@ pub(super) fn examples() -> Result<()> {
         documented.insert(code);
     }
 
-    let messages = page("crates/lint/src/message.rs")?;
+    let messages = page("crates/commands/lint/src/message.rs")?;
     let first_argument = Regex::new(r#"\(\s*"([a-z-]+)","#)?;
     let known: BTreeSet<&str> =
         first_argument.captures_iter(&messages).map(|found| found.extract::<1>().1[0]).collect();

@@ -13,7 +13,12 @@ pub const CONTROLLER_IMAGE: &str = "localhost/kubernetes-vault/controller";
 
 /// `KV_CONTROLLER_BIN`, or the debug build.
 pub fn controller() -> Result<PathBuf> {
-    find("KV_CONTROLLER_BIN", "kubernetes-vault")
+    find("KV_CONTROLLER_BIN", "kubernetes-vault-controller")
+}
+
+/// `KV_CLIENT_BIN`, or the debug build.
+pub fn client() -> Result<PathBuf> {
+    find("KV_CLIENT_BIN", "kubernetes-vault")
 }
 
 /// `KV_INIT_BIN`, or the debug build.

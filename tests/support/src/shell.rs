@@ -12,7 +12,7 @@ use testbed::{ROOT_TOKEN, Testbed, VaultCluster};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::paths::{repository, target_directory};
+use crate::paths::repository;
 use crate::process::Process;
 use crate::programs;
 
@@ -78,8 +78,8 @@ impl Shell {
         bed.write_kubectl(&bin)?;
         symlink(vault_program, bin.join("vault"))?;
         symlink(testbed::helm()?, bin.join("helm"))?;
-        symlink(programs::controller()?, bin.join("kubernetes-vault"))?;
-        symlink(target_directory().join("debug").join(PLUGIN), bin.join(PLUGIN))?;
+        symlink(programs::client()?, bin.join("kubernetes-vault"))?;
+        symlink(programs::client()?, bin.join(PLUGIN))?;
         write_sh(&bin)?;
         std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
 

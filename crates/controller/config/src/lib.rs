@@ -78,13 +78,20 @@ impl Config {
 
     /// Returns the bindings, or `None` if the controller may do without.
     ///
-    /// This is no error of [`Self::parse`], so that `check` goes on and finds the other errors too.
+    /// [`Self::parse`] accepts missing bindings, so that `check` goes on and finds the other errors too.
     pub fn required_bindings(&self) -> Result<Option<&BindingFiles>, BindingsError> {
         let has_one_namespace = self.kubernetes.watch_namespace.exact().is_some();
         if self.bindings.is_none() && !has_one_namespace && !self.accepted_risks.no_bindings {
             return Err(BindingsError(vec![risks::without_bindings()]));
         }
         Ok(self.bindings.as_ref())
+    }
+
+    /// Any node can create a mirror pod, so the user must accept that risk.
+    pub fn rules_without_bindings(&self) -> domain::binding::Rules {
+        use domain::binding::Rules;
+
+        if self.accepted_risks.no_bindings { Rules::Open } else { Rules::OpenWithoutMirrorPods }
     }
 
     /// Reads `yaml`; `env` returns the value of an environment variable. Opens the files that the configuration names,

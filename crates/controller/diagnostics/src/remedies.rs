@@ -1,4 +1,4 @@
-//! The remedies that both commands give for a label without effect.
+//! The remedies that several commands give.
 
 pub const INSTALL_POLICIES: &str =
     "set injection.enabled=true in the chart, or add --injection to kubernetes-vault manifests (docs/annotations.md)";
@@ -9,4 +9,10 @@ pub const ENABLE_ACCOUNT_LOGIN: &str =
 /// The command that tries both policies.
 pub fn check_command(namespace: &str) -> String {
     format!("kubernetes-vault check --injection -n {namespace}")
+}
+
+/// The command line that runs `command` in a pod of the controller.
+pub fn kubectl_exec(namespace: Option<&str>, command: &str) -> String {
+    let namespace = namespace.unwrap_or("kubernetes-vault");
+    format!("kubectl -n {namespace} exec service/kubernetes-vault -- kubernetes-vault {command}")
 }

@@ -26,7 +26,7 @@ pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 pub const ERROR_ANNOTATION: &str = "pod.boostport.com/vault-error";
 
 /// They have the prefix of the controller's annotations, but are not misspellings of them.
-pub const POLICY_ANNOTATIONS: [&str; 20] = [
+pub const POLICY_ANNOTATIONS: [&str; 21] = [
     ACCOUNT_ROLE_LABEL,
     ON_CHANGE_ANNOTATION,
     "pod.boostport.com/vault-resolve",
@@ -42,6 +42,7 @@ pub const POLICY_ANNOTATIONS: [&str; 20] = [
     "pod.boostport.com/vault-discard-token",
     REFRESH_ANNOTATION,
     "pod.boostport.com/vault-refresh-interval",
+    "pod.boostport.com/vault-all-keys",
     "pod.boostport.com/vault-run-as-user",
     "pod.boostport.com/vault-cpu",
     "pod.boostport.com/vault-memory",

@@ -9,6 +9,7 @@ mod roles;
 
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use tokio::time::timeout;
 
@@ -33,10 +34,10 @@ use domain::ids::RoleName;
 use domain::vault_error::VaultError;
 
 /// For all requests after the login. Each has its own timeout; this one is for many roles on a slow Vault.
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(120);
 
-/// The most requested roles are inspected. An installation has dozens.
-const MAX_ROLES: usize = 100;
+/// This is little beside the logins of the pods.
+const ROLES_AT_ONCE: usize = 8;
 
 /// A format that Vault does not know.
 #[derive(Serialize)]
@@ -88,7 +89,7 @@ pub async fn inspect(
     let inspector = Inspector { client: &client, options, unverified: &unverified, token: &unverified.token };
     if timeout(LIMIT, inspector.check_all(requested_roles, certificates, mounts, &mut findings)).await.is_err() {
         let text = format!("Vault was too slow: the checks did not finish within {} s", LIMIT.as_secs());
-        findings.push(Finding::new(Group::Vault, Level::Warning, text).remedy("run the check again"));
+        findings.push(Finding::new(Group::Vault, Level::Unknown, text).remedy("run the check again"));
     }
 
     // A token from a cache may also be in use by the running controller.
@@ -189,9 +190,6 @@ impl Inspector<'_> {
         roles.sort_by_key(|(_, pods)| std::cmp::Reverse(pods.len()));
         roles.extend(requested_roles.running.iter().filter(|(role, _)| !requested_roles.roles.contains_key(role)));
 
-        let left_out = roles.len().saturating_sub(MAX_ROLES);
-        roles.truncate(MAX_ROLES);
-
         let required_capabilities = self.required_capabilities(certificates);
         let mut paths: Vec<String> = required_capabilities.iter().map(|demand| demand.path.clone()).collect();
         paths.extend(roles.iter().flat_map(|(role, _)| self.paths_of(role)));
@@ -200,7 +198,7 @@ impl Inspector<'_> {
             Ok(granted) => granted,
             Err(VaultError::Forbidden(_)) => {
                 let text = "the token's capabilities cannot be read: \"update\" on sys/capabilities-self is denied";
-                let finding = Finding::new(Group::Vault, Level::Warning, text);
+                let finding = Finding::new(Group::Vault, Level::Unknown, text);
                 findings.push(finding.remedy("give the token the policy \"default\" too"));
                 return;
             }
@@ -217,18 +215,10 @@ impl Inspector<'_> {
 
         findings.extend(self.check_changes(roles.iter().map(|(role, _)| *role)).await);
 
-        for (role, pods) in &roles {
-            let mut finding = self.check_role(role, pods, &granted).await;
-            if !requested_roles.roles.contains_key(role) {
-                // Pods that have started only fail at their next start.
-                finding.level = finding.level.min(Level::Warning);
-            }
+        let checks = roles.iter().map(|(role, pods)| self.check_role(role, pods, &granted));
+        let mut checks = stream::iter(Vec::from_iter(checks)).buffered(ROLES_AT_ONCE);
+        while let Some(finding) = checks.next().await {
             findings.push(finding);
-        }
-
-        if left_out > 0 {
-            let text = format!("{left_out} more AppRoles that pods ask for were not checked");
-            findings.push(Finding::new(Group::AppRoles, Level::Warning, text));
         }
 
         findings.extend(self.check_destroy(&roles, &granted));

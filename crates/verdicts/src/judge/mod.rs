@@ -1,5 +1,6 @@
 //! The verdicts for one pod. Each check may object to a secret, and the worst objection counts.
 
+mod all_keys;
 mod hand_written;
 mod unseen;
 mod unversioned;
@@ -55,9 +56,11 @@ impl Pod {
             verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
         }
 
-        // A warning names no secret, so it counts for each selected pod.
+        // These name no secret, so they count for each selected pod.
         if selection.includes_all() || !verdicts.is_empty() {
             verdicts.extend(self.warnings.iter().cloned());
+            verdicts.extend(self.of_wrong_all_keys());
+            verdicts.extend(expired_certificate(self.init_certificate_expiry_seconds(), times.now_seconds));
         }
 
         // A new pod would fail like the sidecar, whichever of its secrets has changed.
@@ -83,6 +86,13 @@ impl Pod {
     pub(crate) fn names_other_vault(&self, answers: &Answers) -> bool {
         differs(self.vault_address.as_deref(), &answers.address)
             || differs(self.vault_namespace.as_deref(), &answers.namespace)
+    }
+
+    /// The first expiry of a stored certificate that no sidecar replaces. A termination message does not name its secret.
+    pub(crate) fn init_certificate_expiry_seconds(&self) -> Option<i64> {
+        let own = self.first_certificate_expiry_seconds.filter(|_| matches!(self.evidence, Evidence::AtStart));
+
+        own.into_iter().chain(self.hand_written.certificate_expiry_seconds).min()
     }
 
     fn lack_of_evidence(&self) -> Verdict {
@@ -150,7 +160,7 @@ impl SourceInPod<'_> {
     fn by_values(&self, secret: &Secret) -> Verdict {
         let in_vault = self.in_vault(Some(secret));
         let of_kind = self.by_kind(secret, &in_vault);
-        let latest = in_vault.ok().or(secret.origin.version);
+        let latest = in_vault.as_ref().ok().copied().or(secret.origin.version);
 
         let mut all = Vec::new();
         if secret.is_held_back {
@@ -172,6 +182,10 @@ impl SourceInPod<'_> {
         }
 
         all.extend(secret.changes.iter().filter_map(|change| self.by_containers(secret, change, latest)));
+        all.extend(expired_certificate(secret.origin.certificate_expires_seconds, self.times.now_seconds));
+        if in_vault.is_ok() {
+            all.extend(self.of_added_keys(secret));
+        }
 
         let is_renewed = self.has_sidecar && secret.failure.is_none() && !secret.is_held_back;
         let of_older_values = all.iter().filter_map(|verdict| verdict.final_expiry_seconds);
@@ -367,4 +381,10 @@ fn expired(expires_seconds: Option<i64>, now_seconds: i64, advice: Advice) -> Op
         seconds => format!("{} days ago", seconds / 86_400),
     };
     Some(Verdict { expires_seconds, ..Verdict::new(State::Expired, detail, advice) })
+}
+
+fn expired_certificate(expires_seconds: Option<i64>, now_seconds: i64) -> Option<Verdict> {
+    let verdict = expired(expires_seconds, now_seconds, Advice::NewCertificate)?;
+
+    Some(Verdict { detail: format!("a stored certificate, {}", verdict.detail), ..verdict })
 }

@@ -11,6 +11,10 @@ impl SourceInPod<'_> {
     pub(super) fn of_unversioned(&self, secret: &Secret) -> Verdict {
         match self.times.changed_in_vault(self.answers) {
             Some(changed) => self.by_last_read(secret, changed, State::Unknown),
+            // These are public, and a healthy pod must not count as unknown for them.
+            None if self.source.path.ends_with("/cert/ca_chain") || self.source.path.ends_with("/cert/ca") => {
+                Verdict::doubt("a new CA would not show", Advice::Unversioned)
+            }
             None => Verdict::new(State::Unknown, "the secret has no versions, as in KV version 1", Advice::Unversioned),
         }
     }

@@ -116,7 +116,7 @@ fn verdict(object: &Value, log: &str, content: Content) -> Verdict {
 }
 
 fn state(object: &Value, log: &str) -> State {
-    verdict(object, log, present(2, 2, "k")).state.shown()
+    verdict(object, log, present(2, 2, "k")).state
 }
 
 #[test]

@@ -33,10 +33,7 @@ fn only_the_newest_pin_is_proven() {
         let answers = answers(&source, present(number, number, "k"));
 
         let verdict = verdicts(&pod, "", &Selection::default(), &answers, None).remove(0);
-        assert_eq!(
-            (verdict.state.shown(), verdict.detail.as_str(), verdict.is_proven()),
-            (Current, detail, number == 2)
-        );
+        assert_eq!((verdict.state, verdict.detail.as_str(), verdict.is_proven()), (Current, detail, number == 2));
         assert_eq!((verdict.version, verdict.vault_version), (Some(number), Some(2)));
 
         let in_release = of_release(&references::parse(&source).unwrap().source, Some("k"), &answers);

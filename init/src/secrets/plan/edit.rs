@@ -13,7 +13,7 @@ use references::{place, text};
 use super::objects::{self, PodObjects};
 use super::snapshot::{Destination, Snapshot, variable_key};
 use super::template::{Resolved, Template};
-use super::{Entry, Plan, check};
+use super::{Plan, check};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::tree::Tree;
 use crate::variables::Get;
@@ -106,14 +106,13 @@ impl Plan {
     }
 
     /// `told`: the format of the file. `lint --fix` names it, and a reference without an encoding means the same.
-    fn find_part(&self, known: &[usize], line: Line, told: Option<Encoding>) -> Option<usize> {
+    fn find_part(&self, known: &[usize], mut line: Line, told: Option<Encoding>) -> Option<usize> {
         let source = self.sources.iter().position(|source| *source == line.source)?;
-        let mut entry = Entry { target: line.target, source, key: line.key, options: line.options };
-        let find = |entry: &Entry| known.iter().copied().find(|number| self.entries[*number].is_same_part(entry));
+        let find = |line: &Line| known.iter().copied().find(|number| self.entries[*number].is_same_part(source, line));
 
-        find(&entry).or_else(|| {
-            entry.options.encoding.take_if(|named| Some(named.name()) == told.map(Encoding::name))?;
-            find(&entry)
+        find(&line).or_else(|| {
+            line.options.encoding.take_if(|named| Some(named.name()) == told.map(Encoding::name))?;
+            find(&line)
         })
     }
 }

@@ -18,7 +18,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use references::certificate::Issued;
-use references::line::{self, FILES_MAX, Line, LineError, Options, REFERENCES_MAX, Target, TargetParser};
+pub(super) use references::entries::Entry;
+use references::line::{self, Line, LineError, REFERENCES_MAX, Target, TargetParser};
 use references::{Source, encode};
 use wire::warning::Warning;
 
@@ -43,9 +44,6 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 /// How much of an invalid line is quoted, so that the remedy fits into the log line.
 const QUOTED_BYTES_MAX: usize = 200;
 
-/// One reference may go into several variables and texts, with other options. Each value for a text takes a file.
-const VALUES_MAX: usize = 2 * REFERENCES_MAX;
-
 const OPT_OUT: &str = "If the application resolves references itself, add the annotation \
                        pod.boostport.com/vault-unresolved-references: ignore.";
 
@@ -66,22 +64,11 @@ pub(crate) struct Plan {
     pub(super) entries: Vec<Entry>,
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
-    /// The distinct references: the index of a source, and a key.
-    references: BTreeSet<(usize, Option<String>)>,
     pub(super) variable_places: VariablePlaces,
     /// `None` without SECRET_RESOLVE.
     pub(crate) resolved: Option<Resolved>,
     pub(super) files_path: PathBuf,
     pub(super) env_path: PathBuf,
-}
-
-/// A [`Line`] whose source is an index into [`Plan::sources`].
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) target: Target,
-    pub(super) source: usize,
-    pub(super) key: Option<String>,
-    pub(super) options: Options,
 }
 
 /// Returns `None` if the pod has no references, and no objects to resolve.
@@ -129,7 +116,6 @@ impl Plan {
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
             entries: Vec::new(),
             descriptions: BTreeMap::new(),
-            references: BTreeSet::new(),
             variable_places: VariablePlaces::default(),
             resolved: None,
             files_path: path("SECRETS_PATH", SECRETS_PATH),
@@ -278,40 +264,9 @@ impl Plan {
 
     /// Returns the index of the new entry, or of an equal one.
     fn add(&mut self, line: Line) -> Result<usize, LineError> {
-        let Line { mut target, source, key, options } = line;
-        if let Target::Part { number, .. } = &mut target {
-            *number = self.entries.len();
-        }
-
-        let source_index = self.sources.iter().position(|other| *other == source).unwrap_or(self.sources.len());
-        let entry = Entry { target, source: source_index, key, options };
-        for (index, other) in self.entries.iter().enumerate() {
-            // An admission policy that runs twice may repeat a line.
-            if *other == entry || other.is_same_part(&entry) {
-                return Ok(index);
-            }
-            if other.target.overlaps(&entry.target) {
-                return Err(LineError::Conflict(self.describe_target(other)));
-            }
-        }
-
-        let is_file = entry.target.is_file();
-        let of_its_kind = self.entries.iter().filter(|other| other.target.is_file() == is_file).count();
-        if is_file && of_its_kind == FILES_MAX {
-            return Err(LineError::TooManyFiles);
-        }
-
-        self.references.insert((source_index, entry.key.clone()));
-        if self.references.len() > REFERENCES_MAX || !is_file && of_its_kind == VALUES_MAX {
-            return Err(LineError::TooMany);
-        }
-
-        self.entries.push(entry);
-        if source_index == self.sources.len() {
-            self.sources.push(source);
-        }
-
-        Ok(self.entries.len() - 1)
+        references::entries::add(&mut self.sources, &mut self.entries, line, |index| {
+            self.descriptions.get(&index).cloned()
+        })
     }
 }
 
@@ -334,13 +289,4 @@ fn invalid_line(variable: &str, number: usize, line: &str, why: &LineError) -> S
 
 fn quoted(text: &str) -> &str {
     text[..text.floor_char_boundary(QUOTED_BYTES_MAX)].trim()
-}
-
-impl Entry {
-    /// Whether both are parts of texts, and always have the same value.
-    fn is_same_part(&self, other: &Self) -> bool {
-        let Target::Part { is_in_file, .. } = self.target else { return false };
-        let is_same_kind = matches!(other.target, Target::Part { is_in_file: same, .. } if same == is_in_file);
-        is_same_kind && self.source == other.source && self.key == other.key && self.options == other.options
-    }
 }

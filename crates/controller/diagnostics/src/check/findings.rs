@@ -38,6 +38,8 @@ pub enum Level {
     Ok,
     /// A feature is missing.
     Warning,
+    /// A part was not checked, and could have an error.
+    Unknown,
     /// The controller does not work, or a pod gets no `secret_id`.
     Error,
 }
@@ -47,6 +49,7 @@ impl Level {
         match self {
             Self::Ok => "ok",
             Self::Warning => "warning",
+            Self::Unknown => "unknown",
             Self::Error => "error",
         }
     }

@@ -69,7 +69,7 @@ impl Policies {
         let skipped = |why: &str, namespace: &str| {
             let cause = format!("the admission policies for the label were not tried, because {why}");
             let user = "with the kubeconfig of a user who may create pods, which the controller must not";
-            self.missing(false, cause, &format!("run {} {user}", check_command(namespace)))
+            self.untried(false, cause, &format!("run {} {user}", check_command(namespace)))
         };
 
         match &self.dry_runs {
@@ -103,6 +103,13 @@ impl Policies {
             (Some(_), false) => Level::Ok,
         };
         Finding::new(Group::Kubernetes, level, cause).remedy(remedy)
+    }
+
+    /// The policies may as well work.
+    fn untried(&self, is_needed: bool, cause: String, remedy: &str) -> Finding {
+        let finding = self.missing(is_needed, cause, remedy);
+
+        Finding { level: finding.level.min(Level::Unknown), ..finding }
     }
 
     fn mutation(&self, namespace: &str, valid: &DryRun) -> Option<Finding> {
@@ -145,7 +152,7 @@ impl Policies {
                 let cause = format!(
                     "the admission policies for the label are unknown: a dry run of a pod in {namespace} fails"
                 );
-                self.missing(self.pods.namespace.is_some(), cause, message)
+                self.untried(self.pods.namespace.is_some(), cause, message)
             }
         })
     }

@@ -124,10 +124,10 @@ pub fn role(
             error("has no secret_ids".to_owned(), "set bind_secret_id=true on the AppRole".to_owned())
         }
         Existence::Exists => Finding::ok(Group::AppRoles, format!("{wanted} exists, and the policy allows it")),
-        Existence::Unknown => Finding::new(Group::AppRoles, Level::Warning, format!("{wanted} was not checked")),
+        Existence::Unknown => Finding::new(Group::AppRoles, Level::Unknown, format!("{wanted} was not checked")),
         Existence::Failed(error) => {
             let problem = error.problem().within(&format!("cannot find out whether {wanted} exists: "));
-            Finding::of(Group::AppRoles, Level::Warning, &problem)
+            Finding::of(Group::AppRoles, Level::Unknown, &problem)
         }
     }
 }
@@ -220,6 +220,6 @@ mod tests {
         assert!(of(false, Existence::Unknown).cause.contains("cannot be used"));
         assert_eq!(of(true, Existence::Exists).level, Level::Ok);
         assert_eq!(of(true, Existence::WithoutSecretIds).level, Level::Error);
-        assert_eq!(of(true, Existence::Failed(VaultError::Standby)).level, Level::Warning);
+        assert_eq!(of(true, Existence::Failed(VaultError::Standby)).level, Level::Unknown);
     }
 }

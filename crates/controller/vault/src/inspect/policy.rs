@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::{Inspector, MAX_ROLES};
+use super::Inspector;
 use crate::secret_id::capabilities::{capabilities, role_path};
 use crate::transport::request::{ApiPath, Request};
 use crate::transport::response::Data;
@@ -33,7 +33,7 @@ impl Inspector<'_> {
     /// `requested`: the AppRoles of pods.
     pub(super) async fn check_changes(&self, requested: impl Iterator<Item = &RoleName>) -> Option<Finding> {
         let mut roles: BTreeSet<RoleName> = requested.cloned().collect();
-        roles.extend(self.roles_in_rules().await.into_iter().take(MAX_ROLES));
+        roles.extend(self.roles_in_rules().await);
         roles.extend(RoleName::parse(ANY));
 
         let of = |role| [role_path(self.mount(), role), role_path(self.mount(), role).then("policies")];

@@ -1,5 +1,6 @@
 use crate::exit::Cause;
 use crate::secrets::plan::*;
+use references::line::FILES_MAX;
 
 pub(crate) fn plan(files: &str, env: &str) -> Result<Plan, String> {
     let get = |name: &str| match name {

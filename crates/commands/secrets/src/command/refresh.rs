@@ -1,0 +1,64 @@
+//! `--refresh`: asks each selected sidecar once, whatever version it has. A lease has none.
+
+use futures::{StreamExt as _, stream};
+use jiff::Timestamp;
+use verdicts::{Answers, Pod, Selection, Times};
+
+use crate::error::Error;
+use crate::output::Report;
+use api_clients::clock::now_millis;
+use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
+
+/// The report has only notes.
+pub(super) async fn ask_sidecars(cluster: &Cluster, selection: &Selection) -> Result<Report, Error> {
+    let mut pods = cluster.pods().await?;
+    if !selection.includes_all() {
+        cluster.read_logs(&mut pods, selection).await;
+    }
+    pods.retain(|pod| pod.has_node() && !pod.is_terminating && is_selected(pod, selection));
+
+    let (following, others): (Vec<_>, Vec<_>) = pods.iter().partition(|pod| pod.follows_refresh);
+    let value = Timestamp::from_millisecond(now_millis()).unwrap_or_default().to_string();
+    let mut results = stream::iter(following)
+        .map(async |pod| (pod, cluster.set_refresh(&PodReference::of(pod), &value).await))
+        .buffer_unordered(PATCHES_AT_ONCE);
+
+    let mut asked = 0;
+    let mut errors = Vec::new();
+    while let Some((pod, result)) = results.next().await {
+        match result {
+            Ok(()) => asked += 1,
+            // A rollout has deleted it, and its successor reads the secrets at its start.
+            Err(PatchError::Gone) => {}
+            Err(error) => errors.push(format!("{}/{}: {error}", pod.name.namespace, pod.name.name)),
+        }
+    }
+
+    if let Some(first) = errors.first() {
+        return Err(Error::Refresh(errors.len(), first.clone()));
+    }
+
+    let mut notes = vec![format!("Asked to refresh: the sidecars of the selected pods ({asked}).")];
+    if pods.is_empty() {
+        notes.push("No pod is selected. Check the namespace, the labels and the path.".to_owned());
+    }
+
+    let ignoring = others.iter().filter(|pod| pod.has_sidecar()).count();
+    if ignoring > 0 {
+        notes.push(format!(
+            "Not asked: sidecars that do not get the annotation vault-refresh ({ignoring}). Restart their pods."
+        ));
+    }
+
+    Ok(Report {
+        notes,
+        is_incomplete: pods.is_empty() || ignoring > 0,
+        proven: false,
+        ..Report::new(Vec::new(), false)
+    })
+}
+
+/// Without a path, a sidecar that keeps only a token counts too.
+fn is_selected(pod: &Pod, selection: &Selection) -> bool {
+    selection.includes_all() || !pod.verdicts(selection, &Answers::default(), Times::default()).is_empty()
+}

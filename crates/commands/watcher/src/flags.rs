@@ -1,0 +1,86 @@
+//! The command line of `watch`.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use api_clients::kubeconfig::KubeconfigFlags;
+use config::ListenAddr;
+
+pub const AFTER_HELP: &str = "\
+It finds the cluster and Vault as the command secrets does, and reads no value.
+The Helm chart installs it with watcher.enabled: see docs/watcher.md.
+
+Example:
+  kubernetes-vault watch --listen 127.0.0.1:9090 --namespaces shop,blog
+
+Exit codes:
+  0  it was stopped
+  1  it cannot listen on the address
+  2  the command line or a setting is invalid";
+
+#[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
+pub struct Flags {
+    /// Serve /metrics and the health probes at this address, such as :9090 or 127.0.0.1:9090.
+    #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
+    pub(super) listen: ListenAddr,
+    /// Watch the pods of these namespaces, separated by commas.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "all_namespaces")]
+    namespaces: Vec<String>,
+    /// Watch the pods of all namespaces.
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+    /// Watch only the pods with these labels, such as app=web.
+    #[arg(short = 'l', long, value_name = "SELECTOR")]
+    pub(super) selector: Option<String>,
+    /// Set vault-refresh on each pod whose sidecar has an older version of a KV secret or a static role. Needs the
+    /// chart's admission policy.
+    #[arg(long)]
+    pub(super) refresh: bool,
+    /// Refresh only the pods with these labels, such as tier!=database.
+    #[arg(long, value_name = "SELECTOR", requires = "refresh")]
+    pub(super) refresh_selector: Option<String>,
+    /// Ask Vault this often for each path that a refresh would update. Each request is two lines in its audit log.
+    #[arg(long, value_name = "SECONDS", default_value = "5", requires = "refresh", value_parser = clap::value_parser!(u64).range(1..=60))]
+    refresh_interval_seconds: u64,
+    /// Log in to Vault with a service account token, as this role [default: use VAULT_TOKEN].
+    #[arg(long, value_name = "NAME")]
+    pub(super) vault_role: Option<String>,
+    /// The path of Vault's JWT auth or Kubernetes auth.
+    #[arg(long, value_name = "PATH", default_value = "kubernetes", requires = "vault_role")]
+    pub(super) vault_auth_mount: String,
+    /// The service account token for the login. It is read again for each login.
+    #[arg(long, value_name = "FILE", default_value = "/var/run/secrets/vault-login/token", requires = "vault_role")]
+    pub(super) vault_jwt_file: PathBuf,
+    /// Send at most this many requests to Vault in a second.
+    #[arg(long, value_name = "NUMBER", default_value = "20")]
+    pub(super) vault_requests_per_second: NonZeroU32,
+    #[command(flatten)]
+    pub(super) kubeconfig: KubeconfigFlags,
+}
+
+fn listen_address(text: &str) -> Result<ListenAddr, &'static str> {
+    text.parse().map_err(|()| "write :PORT, IPv4:PORT or [IPv6]:PORT")
+}
+
+impl Flags {
+    /// Returns `None` without `--refresh`.
+    pub(super) fn refresh_interval(&self) -> Option<Duration> {
+        self.refresh.then(|| Duration::from_secs(self.refresh_interval_seconds))
+    }
+
+    /// Returns at least one. `None` stands for all namespaces.
+    pub(super) fn scopes(&self, namespace: Option<&str>, of_context: &str) -> BTreeSet<Option<String>> {
+        if self.all_namespaces {
+            return [None].into();
+        }
+
+        let mut names: BTreeSet<&str> = self.namespaces.iter().map(|name| name.trim()).chain(namespace).collect();
+        if names.is_empty() {
+            names.insert(of_context);
+        }
+
+        names.into_iter().map(|name| Some(name.to_owned())).collect()
+    }
+}
