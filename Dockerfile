@@ -60,8 +60,9 @@ COPY --from=rocksdb /libraries /libraries
 ENV CXX_GROUP=-Wl,-Bstatic,--start-group,-lstdc++,-lm,-lc,-lgcc_eh,-lgcc,--end-group
 RUN if [ -e /libraries/librocksdb.a ]; then export ROCKSDB_LIB_DIR=/libraries ROCKSDB_STATIC=1; fi \
     && RUSTFLAGS="$RUSTFLAGS -L native=/libraries -C link-arg=$CXX_GROUP" \
-    cargo build --locked --target host-tuple --profile image --package kubernetes-vault \
-    && bash release/layer controller target/*/image /layer
+    cargo build --locked --target host-tuple --profile image --package kubernetes-vault-controller \
+    && install -D target/*/image/kubernetes-vault-controller /programs/kubernetes-vault \
+    && bash release/layer controller /programs /layer
 
 # The last stage, so that `docker build .` gives the controller.
 FROM scratch AS controller

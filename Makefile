@@ -27,7 +27,7 @@ help:
 ##@ Start here
 
 .PHONY: demo
-demo gitops: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault
+demo gitops: export KV_CONTROLLER_BIN := $(TARGET)/debug/kubernetes-vault-controller
 demo gitops: export KV_INIT_BIN := $(TARGET)/debug/kubernetes-vault-init
 demo gitops: export KV_SAMPLE_BIN := $(TARGET)/debug/sample-app
 demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit exits at the end)
@@ -161,15 +161,16 @@ test-comparison: ## pods see the same as with the last release
 test-seeds: ## 200 more seeds of the simulation
 test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug
 test-install: ## `cargo install --git`
+test-mac: ## the client links for both Mac targets
 test-certificates: ## Java and nginx talk mutual TLS through a renewal and a new root CA
 test-parsers: ## the real parser of each format reads the value that Vault holds, or the init container refuses it
 test-arm64: ## the arm64 init container, in an emulator
 test-images: ## builds the images, and tests their init container
 test-nix: ## the flake's checks, and a second build with the same digests
 test-registry: ## pushes the images and the chart to a registry, and signs them
-test-release: ## a release has the same images, and its plugin starts
+test-release: ## a release has the same images, and its client works
 test-apps: ## `nix run .#demo`, and `nix run .#e2e` with the cases of `make kind-smoke`
-REST := demo old-servers old-label updates comparison seeds seeded-bugs install certificates parsers arm64 images nix registry release apps
+REST := demo old-servers old-label updates comparison seeds seeded-bugs install mac certificates parsers arm64 images nix registry release apps
 .PHONY: $(REST:%=test-%)
 $(REST:%=test-%):
 	@scripts/test-rest $(@:test-%=%)
@@ -227,12 +228,12 @@ clean: ## removes what was built from this clone (the cache stays)
 	@cargo clean
 
 .PHONY: release
-release: ## images, the kubectl plugin, SBOM, manifests and checksums into dist/, from a clean tree
+release: ## images, the client, SBOM, manifests and checksums into dist/, from a clean tree
 	@release/build dist
 
-.PHONY: plugin
-plugin: ## only the archive with the kubectl plugin and `lint`, in target/plugin
-	@release/plugin "$(TARGET)/plugin"
+.PHONY: client
+client: ## only the archive with the client, in target/client
+	@release/client "$(TARGET)/client"
 
 .PHONY: set-version
 set-version: ## sets the product's version in all files: VERSION=1.2.3
@@ -245,7 +246,7 @@ set-version: ## sets the product's version in all files: VERSION=1.2.3
 .PHONY: kind-smoke
 kind-smoke: export KV_TRIAL_IMAGES := $(TARGET)/init-image
 kind-smoke: ## the main end-to-end cases on a real kubelet (left out where no container engine can run)
-	@offline/kind --optional bash -c 'make ready images init-image optional-plugin && kind/suite one-node'
+	@offline/kind --optional bash -c 'make ready images init-image optional-client && kind/suite one-node'
 
 .PHONY: test-dockerfile
 test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not part of `make test-all`
@@ -253,7 +254,7 @@ test-dockerfile: ## `make kind-smoke` with the images of the Dockerfile. Not par
 
 .PHONY: e2e-kind
 e2e-kind: ## the end-to-end suite on kind, like `nix run .#e2e` but with cargo
-	@offline/kind bash -c 'make ready images optional-plugin && kind/suite'
+	@offline/kind bash -c 'make ready images optional-client && kind/suite'
 
 .PHONY: mesh
 mesh: export KV_MESHES := $(PEERS)
@@ -272,6 +273,6 @@ prerequisites:
 ready:
 	@scripts/ready
 
-.PHONY: optional-plugin
-optional-plugin:
-	@release/plugin --optional "$(TARGET)/plugin"
+.PHONY: optional-client
+optional-client:
+	@release/client --optional "$(TARGET)/client"

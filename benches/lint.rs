@@ -1,4 +1,4 @@
-//! `lint --fix` on generated releases with few workloads that have references, and with many.
+//! `lint` on generated releases: one manifest, few workloads with references and many, and each limit.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -15,6 +15,7 @@ use crate::helpers::report::{Report, Target, quantile};
 const SMALL_BYTES: usize = 5 << 20;
 const WORKLOADS: usize = 50;
 const RUNS: usize = 5;
+const FIX: [&str; 3] = ["lint", "--fix", "--approle=shop.app"];
 
 /// Each copy gets a number in place of `NUMBER`, and needs the label and two annotations.
 const APPLICATION: &str = "\
@@ -60,12 +61,50 @@ spec:
 pub(crate) fn measure(report: &mut Report) -> Result<()> {
     let (small_ms, small_mib) = measure_release(SMALL_BYTES, WORKLOADS)?;
     let (large_ms, _) = measure_release(10 * SMALL_BYTES, 10 * WORKLOADS)?;
-    report.row("lint_5_mib_ms", small_ms, "ms", Target::AtMost(2_000.0), "");
-    report.row("lint_5_mib_peak_mib", small_mib, "MiB", Target::AtMost(200.0), "");
+    report.row("lint_5_mib_ms", small_ms, "ms", Target::AtMost(700.0), "");
+    report.row("lint_5_mib_peak_mib", small_mib, "MiB", Target::AtMost(51.0), "");
     report.row("lint_50_to_5_ratio", large_ms / small_ms, "", Target::AtMost(12.0), "");
 
-    // These 7,000 workloads are more than the policies get. The release must still pass.
-    fix(release(SMALL_BYTES, usize::MAX)?.path()).map(drop)
+    let one = release(APPLICATION.len(), 1)?;
+    let fix = |path: &Path| seconds(Command::new(programs::client()?).args(FIX).arg(path), 0);
+    let mut times = (0..4 * RUNS).map(|_| fix(one.path())).collect::<Result<Vec<_>>>()?;
+    report.row("lint_one_manifest_ms", quantile(&mut times, 0.5)? * 1_000.0, "ms", Target::AtMost(30.0), "");
+
+    for (name, input, code) in past_limits() {
+        let file = tempfile::NamedTempFile::new()?;
+        fs::write(&file, input)?;
+
+        let seconds = seconds(Command::new(programs::client()?).args(FIX).arg(file.path()), code)?;
+        report.row(&format!("lint_refusal_{name}_s"), seconds, "s", Target::AtMost(2.0), "");
+    }
+    Ok(())
+}
+
+/// Each input is just past one limit, and has its exit code.
+fn past_limits() -> [(&'static str, String, i32); 5] {
+    let keys = String::from_iter((0..5_000).map(|key| format!("  K{key}: vault:secret/a#k\n")));
+    let pod = "---\nkind: Pod\nspec: {containers: [{envFrom: [{secretRef: {name: a}}]}]}\n";
+    let hashes = String::from_iter((0..501).map(|key| format!("  K{key}: $2a$10${}\n", ".".repeat(53))));
+    let templates = (0..501).map(|number| APPLICATION.replace("NUMBER", &number.to_string()));
+
+    [
+        ("bytes", "#".repeat((64 << 20) + 1), 2),
+        ("values", format!("kind: Event\na: [{}]\n", "1,".repeat(8_000_000)), 2),
+        ("pairs", format!("kind: Secret\nmetadata: {{name: a}}\nstringData:\n{keys}{}", pod.repeat(1_001)), 2),
+        ("hashes", format!("kind: ConfigMap\ndata:\n  a: vault:secret/a#k\n{hashes}"), 2),
+        ("templates", templates.collect(), 3),
+    ]
+}
+
+/// Returns the time from the start of the command to its exit with this code.
+pub(crate) fn seconds(command: &mut Command, code: i32) -> Result<f64> {
+    let started = Instant::now();
+    let output = command.output()?;
+    let seconds = started.elapsed().as_secs_f64();
+
+    let printed = String::from_utf8_lossy(if output.stderr.is_empty() { &output.stdout } else { &output.stderr });
+    ensure!(output.status.code() == Some(code), "{command:?}: {}: {printed:.2000}", output.status);
+    Ok(seconds)
 }
 
 fn release(bytes: usize, with_references: usize) -> Result<tempfile::NamedTempFile> {
@@ -96,8 +135,8 @@ fn measure_release(bytes: usize, with_references: usize) -> Result<(f64, f64)> {
 
 /// Returns the peak memory in MiB.
 fn fix(release: &Path) -> Result<f64> {
-    let mut command = Command::new(programs::controller()?);
-    command.args(["lint", "--fix", "--approle=shop.app"]).arg(release).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut command = Command::new(programs::client()?);
+    command.args(FIX).arg(release).stdout(Stdio::piped()).stderr(Stdio::null());
 
     let mut child = command.spawn()?;
     let mut output = child.stdout.take().context("no output")?;

@@ -4,6 +4,7 @@
 //! docs/contributing/benchmarks.md has the options and the methods.
 
 mod burst;
+mod client;
 mod delivery;
 mod helpers;
 mod init_container;
@@ -109,6 +110,7 @@ async fn measure(section: Section, rig: &Rig, sizes: &Sizes, report: &mut Report
         Section::Ledger => ledger::measure(rig, sizes, report).await,
         Section::Life => life::measure(rig, sizes, report).await,
         Section::Lint => {
+            client::measure(rig, report).await?;
             rig.bed.stop().await;
             lint::measure(report)
         }

@@ -4,21 +4,19 @@
 
 LEAKED_PATHS=(secret/shop/web database/static-creds/reports database/creds/orders)
 
-add_plugin() {
-    local plugin=kubectl-vault_secrets architecture archive
+add_client() {
+    local architecture archive
     architecture=$(docker version --format '{{.Server.Arch}}')
 
-    if archive=$(compgen -G "$PLUGIN_DIR/$plugin-*-linux-$architecture.tar.gz"); then
-        tar -xzf "$archive" -C "$work/bin" "$plugin"
-        say "the plugin is that of $archive"
+    if archive=$(compgen -G "$CLIENT_DIR/kubernetes-vault-*-linux-$architecture.tar.gz"); then
+        tar -xzf "$archive" -C "$work/bin" kubernetes-vault
+        say "the client is that of $archive"
         return
     fi
-    [[ -z ${KV_PLUGIN:-} ]] || give_up "KV_PLUGIN ($KV_PLUGIN) has no archive of the plugin for $architecture"
+    [[ -z ${KV_CLIENT:-} ]] || give_up "KV_CLIENT ($KV_CLIENT) has no archive of the client for $architecture"
 
-    # A machine with only Docker cannot build the archive, but the controller's program has the same command.
-    say "LEFT OUT: the plugin's archive, which \`make plugin\` builds. The recipe for a leak uses \`kubernetes-vault secrets\`"
-    printf '%s\n' '#!/bin/sh' 'exec kubernetes-vault secrets "$@"' >"$work/bin/$plugin"
-    chmod +x "$work/bin/$plugin"
+    # A machine with only Docker cannot build the archive, but the controller's program has the same commands.
+    say "LEFT OUT: the client's archive, which \`make client\` builds. The recipe for a leak uses the image's program"
 }
 
 add_leaking_application() {
@@ -88,7 +86,7 @@ set_readers_token() {
 
 check_leak() {
     local token path
-    add_plugin
+    add_client
     add_leaking_application >>"$log" 2>&1
     web_pods_have leaked logged-in
 

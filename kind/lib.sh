@@ -17,8 +17,8 @@ NETWORK=kubernetes-vault
 TARGET=${CARGO_TARGET_DIR:-$REPOSITORY/target}
 # What `nix build` or `make images` gives.
 IMAGES_DIR=${KV_IMAGES:-$TARGET/images}
-# What `make plugin` or `make release` gives.
-PLUGIN_DIR=${KV_PLUGIN:-$TARGET/plugin}
+# What `make client` or `make release` gives.
+CLIENT_DIR=${KV_CLIENT:-$TARGET/client}
 # Pinned, because each version of kind has another default.
 NODE_IMAGE=${KV_KIND_NODE_IMAGE:-docker.io/kindest/node:v1.37.0@sha256:a1ed56cfb0e7b93589bdf97c8cd566405a265939e3620fc4f5de89adff580ae5}
 VAULT_IMAGE=${KV_KIND_VAULT_IMAGE:-docker.io/hashicorp/vault:2.0.1}

@@ -81,7 +81,7 @@ in
     text = ''
       export KV_IMAGES=${packages.images}
       export KV_TRIAL_IMAGES=${packages.init-with-chart}
-      export KV_PLUGIN=${packages.plugin-archive}
+      export KV_CLIENT=${packages.client-archive}
       export KV_E2E_BIN=${testPrograms.e2e}/bin/e2e
       export KV_KIND_VAULT_BIN=${testPrograms.kind-vault}/bin/kind-vault
       exec bash ${e2e}/kind/suite "$@"

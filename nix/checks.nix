@@ -1,4 +1,4 @@
-# Checks of the images, the plugin and the shell, each as a derivation, so that Nix only repeats them after a change.
+# Checks of the images, the client and the shell, each as a derivation, so that Nix only repeats them after a change.
 { pkgs, packages }:
 let
   images = [
@@ -72,9 +72,9 @@ in
     }) images;
   };
 
-  plugin = import ./plugin-check.nix {
+  client = import ./client-check.nix {
     inherit pkgs;
-    archive = packages.plugin-archive;
+    archive = packages.client-archive;
   };
 
   # deploy/ matches the command's output.

@@ -39,9 +39,9 @@ let
       inherit pkgs;
       image = images.init;
     };
-    plugin-archive = import ./plugin-archive.nix {
+    client-archive = import ./client-archive.nix {
       inherit pkgs;
-      inherit (programs) plugin;
+      inherit (programs) client;
     };
     sbom = import ./sbom.nix { inherit pkgs; };
   }

@@ -26,7 +26,8 @@ let
 in
 {
   controller = static {
-    package = "kubernetes-vault";
+    package = "kubernetes-vault-controller";
+    mainProgram = "kubernetes-vault";
     profile = "image";
     rustflags = [
       "-L native=${import ./static-cxx.nix { inherit pkgs; }}"
@@ -40,10 +41,8 @@ in
     package = "kubernetes-vault-init";
     profile = "init";
   };
-  plugin = static {
-    package = "kubernetes-vault-secrets";
-    otherPackages = [ "kubernetes-vault-lint" ];
-    mainProgram = "kubectl-vault_secrets";
+  client = static {
+    package = "kubernetes-vault";
     # The profile `init` aborts at a panic, but `lint` must survive one in its CEL evaluator.
     profile = "image";
   };

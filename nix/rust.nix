@@ -4,14 +4,13 @@
   rustPlatform,
   cargoDeps,
   package,
-  # Their programs are built too, with the same dependencies.
-  otherPackages ? [ ],
   # Builds this test of the package, instead of its programs.
   test ? null,
+  # The program is installed with this name.
   mainProgram ? if test == null then package else test,
   profile,
   # The crates and other files that the program is made of.
-  paths ? (import ./workspace.nix).sourcesOf ([ package ] ++ otherPackages),
+  paths ? (import ./workspace.nix).sourcesOf [ package ],
   rustflags ? [ ],
   nativeBuildInputs ? [ ],
   env ? { },
@@ -35,7 +34,6 @@ let
       "--locked"
       "--package=${package}"
     ]
-    ++ map (name: "--package=${name}") otherPackages
     ++ ifTest [ "--test=${test}" ] [ ];
     postPatch = workspace.standIns;
     # The flag of .cargo/config.toml, so that the images match the tested programs. The build directory, which depends on
@@ -81,6 +79,7 @@ rustPlatform.buildRustPackage (
       chmod -R u+w target
       find "$NIX_BUILD_TOP/cargo-vendor-dir" ! -type l -exec touch --date=@1 {} +
     '';
+    postInstall = if mainProgram == package then "" else "mv $out/bin/${package} $out/bin/${mainProgram}";
     # Each node pulls this binary, so it is stripped.
     stripAllList = [ "bin" ];
     passthru = { inherit dependencies; };

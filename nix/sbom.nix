@@ -69,6 +69,7 @@ pkgs.writeText "kubernetes-vault-${version}.cdx.json" (
         ref = "kubernetes-vault";
         dependsOn = map resolve [
           "kubernetes-vault"
+          "kubernetes-vault-controller"
           "kubernetes-vault-init"
           "sample-app"
         ];

@@ -27,6 +27,7 @@ in
     profile = "debug";
     paths = ofTheTestbed ++ [
       "charts/kubernetes-vault/policies"
+      "client"
       "crates"
       "deploy"
       "examples/external-ca.sh"

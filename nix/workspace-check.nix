@@ -16,6 +16,7 @@ pkgs.rustPlatform.buildRustPackage {
       "Cargo.toml"
       "benches"
       "charts/kubernetes-vault/policies"
+      "client"
       "clippy.toml"
       "crates"
       "deploy"

@@ -137,8 +137,8 @@ jobs:
       - uses: ./.github/actions/nix
       - run: nix build --print-build-logs
       - run: nix flake check --print-build-logs
-      - run: make images plugin KV_IMAGES_WITH=nix
-      - run: cp target/plugin/*.tar.gz target/images
+      - run: make images client KV_IMAGES_WITH=nix
+      - run: cp target/client/*.tar.gz target/images
       # release.yml takes them from here.
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
@@ -147,9 +147,32 @@ jobs:
           if-no-files-found: error
           retention-days: 7
 
+  mac:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: release/mac archives
+      - name: Start the client of each archive
+        run: |
+          for archive in archives/*.tar.gz; do
+            tar -xzf "$archive" -C "$RUNNER_TEMP"
+            "$RUNNER_TEMP/kubernetes-vault" version
+            "$RUNNER_TEMP/kubernetes-vault" lint charts/kubernetes-vault/examples/web.yaml
+          done
+      # release.yml takes them from here.
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: client-mac
+          path: archives
+          if-no-files-found: error
+          retention-days: 7
+
   # The one check to require for a merge. GitHub counts a skipped job as passed, so this one must always run.
   result:
-    needs: [gate, plan, without-images, with-images, arm64-images]
+    needs: [gate, plan, without-images, with-images, arm64-images, mac]
     if: always()
     runs-on: ubuntu-24.04
     timeout-minutes: 5

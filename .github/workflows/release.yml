@@ -40,6 +40,10 @@ jobs:
           name: images-ARM64
           # Not in the clone, because a release needs a clean tree.
           path: ${{ runner.temp }}/arm64
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: client-mac
+          path: ${{ runner.temp }}/arm64
       - run: release/build dist "$RUNNER_TEMP/arm64"
       - name: Keep a trial release
         if: github.event_name != 'push'

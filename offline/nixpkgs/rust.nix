@@ -59,6 +59,7 @@ let
       cargoBuildFlags ? [ ],
       postPatch ? "",
       preBuild ? "",
+      postInstall ? "",
       # As in nixpkgs, a phase that is replaced does not run its hooks.
       buildPhase ? ''
         ${preBuild}
@@ -69,6 +70,7 @@ let
       installPhase ? ''
         mkdir -p $out/bin
         find target/${target}/${buildType} -maxdepth 1 -type f -executable -exec cp -t $out/bin {} +
+        ${postInstall}
       '',
       doCheck,
       auditable,

@@ -35,7 +35,7 @@ variables:
     expression: "['pod.boostport.com/vault-approle', 'pod.boostport.com/vault-role']"
   - name: options
     expression: |-
-      ['vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', 'vault-keep', 'vault-literal-env',
+      ['vault-all-keys', 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', 'vault-keep', 'vault-literal-env',
         'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh', 'vault-refresh-interval', 'vault-resolve',
         'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path', 'vault-unresolved-references']
 

@@ -9,7 +9,7 @@ use testbed::ControllerPolicy;
 use testbed::fake_pods::FakePod;
 
 use self::approles::{
-    check_finds_a_missing_pki_role, check_reads_bindings_without_any_server,
+    check_finds_a_missing_pki_role, check_finds_the_last_of_many_approles, check_reads_bindings_without_any_server,
     check_tests_an_approle_before_a_pod_exists, check_warns_if_the_policy_changes_approles,
 };
 use self::writes::{
@@ -32,6 +32,7 @@ testbed::cases! {
     Shared: explain_reports_a_revoked_right,
     Shared: check_finds_a_missing_service_and_annotation,
     Shared: check_finds_a_missing_pki_role,
+    Shared: check_finds_the_last_of_many_approles,
     Shared: check_reads_bindings_without_any_server,
     Shared: check_tests_an_approle_before_a_pod_exists,
     Shared: check_warns_if_the_policy_changes_approles,

@@ -75,7 +75,7 @@ pub(super) async fn unready_release(bed: &Testbed) -> Result<()> {
         let abort = json!({"status": {"abort": true}});
         let patch = "kubectl -n rotation patch rollout canary preview --subresource=status --type=merge";
         shell.one(&format!("{patch} -p '{abort}'")).await?;
-        shell.one("kubectl vault-secrets -n rotation --wait 110s").await.map(drop)
+        shell.one("kubernetes-vault secrets -n rotation --wait 110s").await.map(drop)
     })
     .await
 }
@@ -94,7 +94,7 @@ pub(super) async fn corrected_value(bed: &Testbed) -> Result<()> {
         ensure!(events.len() == 1, "only the new pod must be deleted: {events:?}");
         let pod = &events[0]["involvedObject"]["name"];
         shell.one(&format!("kubectl -n rotation delete pod {pod}")).await?;
-        shell.one("kubectl vault-secrets -n rotation --wait 110s").await?;
+        shell.one("kubernetes-vault secrets -n rotation --wait 110s").await?;
         wait_for_phases(shell, "Healthy").await
     })
     .await

@@ -57,7 +57,7 @@ pub(super) async fn no_call_fails(bed: &Testbed) -> Result<()> {
 
         shell.one("vault lease revoke -sync -prefix database/creds/app").await?;
         wait_for_restart(bed, &cache, &mut restart_at).await?;
-        wait_for(shell, "kubectl vault-secrets -n rotation | xargs", "Rollout/web 3/3 current").await?;
+        wait_for(shell, "kubernetes-vault secrets -n rotation | xargs", "Rollout/web 3/3 current").await?;
         ensure!(list(bed, "/apis/apps/v1/{}/replicasets").await?.len() == 1, "a restart has made a revision");
         Ok(())
     });
@@ -97,7 +97,7 @@ pub(super) async fn readiness(bed: &Testbed) -> Result<()> {
 
         shell.one(ENABLE).await?;
         wait_for_event(bed, "web", "WorkloadRestarted", "Rollout web").await?;
-        shell.one("kubectl vault-secrets -n rotation --wait 110s").await.map(drop)
+        shell.one("kubernetes-vault secrets -n rotation --wait 110s").await.map(drop)
     });
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
@@ -120,15 +120,15 @@ pub(super) async fn in_each_state(bed: &Testbed) -> Result<()> {
         ] {
             wait_for_event(bed, name, "RestartBlocked", words).await?;
         }
-        shell.one("kubectl vault-secrets -n rotation -l 'app in (aborted,blue,canary,named)' --wait 100s").await?;
+        shell.one("kubernetes-vault secrets -n rotation -l 'app in (aborted,blue,canary,named)' --wait 100s").await?;
         wait_for(shell, &states, &before).await?;
 
         // The budget holds this restart up while another replica becomes the leader.
         wait_for_event(bed, "budget", "WorkloadRestarted", "Rollout budget").await?;
         kill_leader(bed, shell).await?;
-        wait_for(shell, "kubectl vault-secrets -n rotation | xargs", "Rollout/budget 2/2 outdated").await?;
+        wait_for(shell, "kubernetes-vault secrets -n rotation | xargs", "Rollout/budget 2/2 outdated").await?;
         shell.one("kubectl -n rotation delete pdb budget").await?;
-        shell.one("kubectl vault-secrets -n rotation -l app=budget --wait 100s").await?;
+        shell.one("kubernetes-vault secrets -n rotation -l app=budget --wait 100s").await?;
         let events =
             "kubectl -n rotation get events --field-selector reason=WorkloadRestarted,involvedObject.kind=Rollout";
         let restarted = shell.one(&format!("{events} -o jsonpath='{{..involvedObject.name}}{{..series}}'")).await?;

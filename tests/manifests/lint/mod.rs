@@ -1,5 +1,6 @@
 //! `lint` with the real Helm and Kustomize, and the warnings for what it was not asked to check.
 
+mod cluster;
 mod findings;
 mod patches;
 mod recipes;
@@ -15,10 +16,15 @@ use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
+use crate::rotation::{SECRET, STAY, apply, template, with_installation, workload};
 
 testbed::cases! {
     #[pages("README.md", "docs/lint.md", "docs/find-old-secrets.md", PAGE)]
     #[slow] Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
+    #[pages("docs/upgrading.md")]
+    Cluster: lint_lists_what_a_cluster_would_refuse = cluster::each_fault,
+    #[pages(PAGE)]
+    #[slow] Cluster: installed_client_finds_an_old_secret_and_checks_a_chart = installed_client,
     #[pages(PAGE)]
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     #[pages(PAGE)]
@@ -29,8 +35,8 @@ testbed::cases! {
 
 const PAGE: &str = "docs/helm-charts.md";
 const PASSWORD: &str = r#"k3$X"y/9#z\"#;
-const FLAGS: &str =
-    "-n shop --values blog.yaml --post-renderer kubernetes-vault --post-renderer-args=--approle=shop.blog";
+const FLAGS: &str = "-n shop --values blog.yaml --post-renderer kubernetes-vault \
+    --post-renderer-args=--approle=shop.blog --post-renderer-args=--values=blog.yaml";
 
 /// Runs its arguments with a socket as their standard error, as Node.js does.
 const WITH_SOCKET: &str = r#"use Socket; socketpair(R, W, AF_UNIX, SOCK_STREAM, 0); open(STDERR, ">&W");
@@ -135,6 +141,23 @@ async fn wait_for(shell: &Shell, command: &str, text: &str) -> Result<()> {
     .await
 }
 
+/// `make test-install` and `make test-release` run this with their client.
+async fn installed_client(bed: &Testbed) -> Result<()> {
+    with_installation(bed, async |shell| {
+        let mut pod = template("web", "approle", &STAY);
+        pod["metadata"]["annotations"] = json!({});
+        apply(bed, &[workload("Deployment", &pod, json!({}))]).await?;
+        shell
+            .one(&format!("kubernetes-vault secrets -n rotation --wait 100s && vault kv patch {SECRET} colour=new"))
+            .await?;
+
+        let printed = shell.one("kubectl vault-secrets -n rotation; test $? = 1").await?;
+        ensure!(printed.contains("COLOUR has version"), "{printed}");
+        without_pods(bed).await
+    })
+    .await
+}
+
 async fn without_pods(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
     shell.one("helm plugin install ./helm-plugin").await?;
@@ -154,6 +177,13 @@ async fn without_pods(bed: &Testbed) -> Result<()> {
             "{printed}"
         );
     }
+
+    let without_values = template.replace(" --post-renderer-args=--values=blog.yaml", "");
+    let printed = shell.one(&format!("! {without_values}")).await?;
+    ensure!(printed.contains("unchecked[no-values]") && !printed.contains("apiVersion"), "{printed}");
+
+    let printed = shell.one(&format!("! {template} --post-renderer-args=--typo")).await?;
+    ensure!(printed.contains("unexpected argument '--typo'"), "{printed}");
 
     shell.one("mkdir empty && cp \"$APP_CHART/Chart.yaml\" empty").await?;
 

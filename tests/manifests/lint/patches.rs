@@ -45,7 +45,8 @@ async fn same_as_fix(shell: &Shell, manifests: &str) -> Result<()> {
     let objects = |manifests: &str| documents(&encoding.replace_all(&text(manifests), ""));
 
     let found = objects(manifests)?;
-    let fixed = objects(&shell.one("kubernetes-vault lint --fix --approle shop.blog all.yaml 2>/dev/null").await?)?;
+    let fixed =
+        objects(&shell.one("kubernetes-vault lint --fix --approle shop.blog --no-values all.yaml 2>/dev/null").await?)?;
     for object in fixed {
         ensure!(found.contains(&object), "only --fix gives {object}, and not\n{manifests}");
     }

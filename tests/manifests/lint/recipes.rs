@@ -26,8 +26,11 @@ pub(super) async fn keys_exist(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one("PIPELINE=$(vault token create -policy=pipeline -field=token)").await?;
     shell.one("! VAULT_TOKEN=$PIPELINE vault kv get secret/shop/blog").await?;
 
-    let check = format!("KUBECONFIG=/none VAULT_TOKEN=$PIPELINE {}", block(RECIPES, "keys")?.trim());
-    ensure!(shell.one(&check).await?.contains("lint --fix"), "the release has no label yet");
+    let check = format!("(export KUBECONFIG=/none VAULT_TOKEN=$PIPELINE; {})", block(RECIPES, "keys")?.trim());
+    shell.one(&check).await?;
+
+    let check = "KUBECONFIG=/none VAULT_TOKEN=$PIPELINE kubernetes-vault secrets -f release.yaml";
+    ensure!(shell.one(&format!("! {check}")).await?.contains(" unresolved "), "the release has no label yet");
 
     for (reference, words) in [
         ("blog#typo", "has no key typo"),

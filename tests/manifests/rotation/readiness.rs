@@ -29,7 +29,7 @@ pub(super) async fn follows_restarts(bed: &Testbed) -> Result<()> {
 
         shell.one(&format!("{UPGRADE} --set restarts.enabled=true")).await?;
         wait_for_event(bed, "ordered", "WorkloadRestarted", "StatefulSet ordered").await?;
-        shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} -l app=ordered --wait 110s")).await?;
+        shell.one(&format!("kubernetes-vault secrets -n {NAMESPACE} -l app=ordered --wait 110s")).await?;
         wait_for_ready_pods(bed, "ordered", 2).await?;
 
         wait_for_event(bed, "on-delete", "RestartBlocked", "OnDelete").await?;

@@ -58,7 +58,7 @@ pub(super) async fn remedies(bed: &Testbed) -> Result<()> {
         let restarted = "--for=jsonpath={.status.containerStatuses[0].restartCount}=1";
         shell.one(&format!("kubectl -n rotation wait pod/in-place '{restarted}' --timeout=100s")).await?;
 
-        let printed = shell.one("kubectl vault-secrets -n rotation --prove --wait 100s").await?;
+        let printed = shell.one("kubernetes-vault secrets -n rotation --prove --wait 100s").await?;
         ensure!(printed.contains("Pod/in-place") && printed.contains("get only a token"), "{printed}");
         Ok(())
     })
@@ -66,7 +66,7 @@ pub(super) async fn remedies(bed: &Testbed) -> Result<()> {
 }
 
 async fn wait_for_remedy(shell: &Shell, pod: &str, remedy: &str) -> Result<()> {
-    let command = format!("kubectl vault-secrets -n rotation -l app={pod} --prove | tr -s ' \n' ' ' || true");
+    let command = format!("kubernetes-vault secrets -n rotation -l app={pod} --prove | tr -s ' \n' ' ' || true");
 
     let result = poll_until(remedy, REMEDY_LIMIT, async || {
         let printed = shell.one(&command).await?;

@@ -33,7 +33,7 @@ pub(super) async fn recipe(bed: &Testbed) -> Result<()> {
         shell.all(&replaced(commands, "creds/orders", "creds/app")?).await?;
 
         let proof =
-            format!("kubectl vault-secrets -n {NAMESPACE} {SECRET} --prove | sed 's|{SECRET}|secret/shop/web|'");
+            format!("kubernetes-vault secrets -n {NAMESPACE} {SECRET} --prove | sed 's|{SECRET}|secret/shop/web|'");
         wait_until_shown(shell, &proof, "docs/find-old-secrets.md", "unproven").await?;
 
         shell.all(&in_namespace("leak-restart")?).await?;

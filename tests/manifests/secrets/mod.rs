@@ -1,8 +1,10 @@
 //! The command `secrets`, with real pods. They have the installation of `rotation`.
 
 pub(crate) mod clients;
+mod env_from;
 mod hand_written;
 mod leak;
+mod missing;
 mod proof_pods;
 mod proofs;
 mod states;
@@ -17,6 +19,8 @@ testbed::cases! {
     #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
     #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
+    #[slow] Cluster: env_from_gives_each_key_and_reports_a_new_one = env_from::each_key,
+    Cluster: no_command_succeeds_without_looking = missing::each,
     #[slow] Cluster: one_manifest_reads_each_store = store::each,
     #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: secrets_reports_each_state = states::each,

@@ -134,7 +134,7 @@ impl Run<'_> {
 
     /// Returns the pods that are not proven, with their verdicts.
     async fn check(&self, engine: Engine) -> Result<Vec<(TestPod, Value)>> {
-        let mut command = format!("{AS_VIEWER} kubectl vault-secrets {} --prove --pods -o json", engine.path());
+        let mut command = format!("{AS_VIEWER} kubernetes-vault secrets {} --prove --pods -o json", engine.path());
         if self.stated.contains(&engine) {
             command += &format!(" --changed-at {}", self.changed[&engine]);
         }

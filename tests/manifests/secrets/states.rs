@@ -46,19 +46,19 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
             ))
             .await?;
 
-        let table = format!("{AS_VIEWER} kubectl vault-secrets | sed 's|{SECRET}|secret/shop|'");
+        let table = format!("{AS_VIEWER} kubernetes-vault secrets | sed 's|{SECRET}|secret/shop|'");
         wait_until_shown(shell, &table, PAGE, "output").await?;
         secrets("", 1).await?;
 
         for (arguments, code, words) in [
             ("secret/data/rotation/default/api --strict", 0, "Deployment/api"),
-            ("secret/rotation/typo --wait 1s", 1, "No selected pod"),
+            ("secret/rotation/typo --wait 1s", 3, "No selected pod"),
             ("-l app=web --wait 1s", 1, "0 of 2 pods are current"),
             ("-l app=api --prove", 0, "Proven"),
             ("secret/rotation/typo --strict", 0, "nothing was checked"),
             ("secret/rotation/typo --prove", 1, "Not proven"),
             ("--prove --changed-at=yesterday", 2, "date +%s"),
-            ("-A", 1, "cannot list the pods"),
+            ("-A", 3, "cannot list the pods"),
             ("--context=typo", 2, "cannot use the kubeconfig"),
         ] {
             let printed = secrets(arguments, code).await?;
@@ -67,7 +67,7 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
 
         for (token, words) in [("", "you have no token"), ("invalid", "(403)")] {
             let command = format!("VAULT_TOKEN={token} kubernetes-vault secrets -n {NAMESPACE} -l app=api");
-            let printed = shell.one(&format!("{command} && ! {command} --strict && ! {command} --wait 1h")).await?;
+            let printed = shell.one(&format!("! {command} && ! {command} --strict && ! {command} --wait 1h")).await?;
             ensure!(printed.contains("PASSWORD has version 1, but") && printed.contains(words), "{printed}");
         }
 
@@ -83,27 +83,27 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
 async fn works_with_the_usual_policy(shell: &Shell) -> Result<()> {
     let command = r#"echo 'path "secret/metadata/*" { capabilities = ["read"] }' | vault policy write team - &&
         TEAM=$(vault token create -policy=team -field=token) &&
-        VAULT_TOKEN=$TEAM kubectl vault-secrets -n rotation -l app=api --prove &&
-        ! VAULT_TOKEN=$TEAM kubectl vault-secrets -n rotation -l app=web"#;
+        VAULT_TOKEN=$TEAM kubernetes-vault secrets -n rotation -l app=api --prove &&
+        ! VAULT_TOKEN=$TEAM kubernetes-vault secrets -n rotation -l app=web"#;
 
     let printed = shell.one(command).await?;
     ensure!(printed.contains("PASSWORD has version 1, and Vault has 2"), "{printed}");
     Ok(())
 }
 
-/// Only the last row fails without `--prove` too.
+/// Only the last two rows fail without `--prove` too.
 async fn proves_a_release(shell: &Shell) -> Result<()> {
     for (token, path, codes, words) in [
         ("$VIEWER", format!("{SECRET}/db?version=2"), "0 0", "Proven"),
         ("$VIEWER", format!("{SECRET}/db?version=1"), "0 1", "version 1 is pinned, and Vault has 2"),
         ("$VIEWER", "database/creds/app".to_owned(), "0 1", "nothing was checked"),
-        ("expired", format!("{SECRET}/creds/db"), "0 1", "Not checked: secret/rotation/default/creds/db"),
+        ("expired", format!("{SECRET}/creds/db"), "1 1", "Not checked: secret/rotation/default/creds/db"),
         ("$TEAM", format!("{SECRET}/db"), "1 1", "its keys are not checked"),
     ] {
         let render = "kubectl run a --image=a -l pod.boostport.com/vault-approle=a --dry-run=client -o yaml";
         shell.one(&format!("{render} '--env=A=vault:{path}#password' > release.yaml")).await?;
 
-        let check = format!("VAULT_TOKEN={token} kubectl vault-secrets -f release.yaml");
+        let check = format!("VAULT_TOKEN={token} kubernetes-vault secrets -f release.yaml");
         let printed = shell.one(&format!("{check} --strict; strict=$?; {check} --prove; echo $strict $?")).await?;
         ensure!(printed.contains(words) && printed.trim_end().ends_with(codes), "{path}: {printed}");
     }

@@ -72,7 +72,7 @@ async fn judges(shell: &Shell, store: &str, other: &str) -> Result<()> {
 }
 
 async fn secrets(shell: &Shell, arguments: &str, code: u8, words: &str) -> Result<()> {
-    let printed = shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} {arguments}; test $? = {code}")).await?;
+    let printed = shell.one(&format!("kubernetes-vault secrets -n {NAMESPACE} {arguments}; test $? = {code}")).await?;
     ensure!(printed.contains(words), "{arguments}: {printed}");
     Ok(())
 }

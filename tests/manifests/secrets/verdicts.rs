@@ -170,7 +170,7 @@ impl Run<'_> {
     }
 
     async fn rows(&self) -> Result<BTreeMap<String, Value>> {
-        let printed = self.shell.one(&format!("{AS_VIEWER} kubectl vault-secrets --pods -o json || true")).await?;
+        let printed = self.shell.one(&format!("{AS_VIEWER} kubernetes-vault secrets --pods -o json || true")).await?;
         ensure!(!printed.contains("colour-"), "a value is printed: {printed}");
         let report: Value = serde_json::from_str(&printed).context(printed)?;
         let rows = report["workloads"].as_array().context("no workloads")?;

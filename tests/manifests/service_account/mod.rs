@@ -27,7 +27,7 @@ testbed::cases! {
     #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
     #[pages(PAGE, "docs/several-clusters.md")]
     #[slow] Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
-    #[pages("README.md", "docs/from-bank-vaults.md", "docs/from-operators.md", MIGRATION, PAGE)]
+    #[pages("README.md", "docs/from-bank-vaults.md", MIGRATION, PAGE)]
     #[slow] Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
 }
 
@@ -137,9 +137,8 @@ async fn exports_all_keys(bed: &Testbed, shell: &Shell) -> Result<()> {
     sourced["spec"]["containers"][0]["command"] = json!(["sh", "-c", ". /vault/secrets/env && printenv password"]);
     expect(bed, "default", &sourced, "db-secret-password").await?;
 
-    shell.all(&steps("docs/from-operators.md", "references")?).await?;
     let mut listed = pod("internal-app", "internal-app", "");
-    let lines = shell.one("cat references.env").await?;
+    let lines = "password=vault:internal/database/config#password\nusername=vault:internal/database/config#username";
     listed["metadata"]["annotations"] = json!({"pod.boostport.com/vault-secret-env": lines});
     listed["spec"]["containers"][0]["command"] = json!(["printenv", "username", "password"]);
     expect(bed, "default", &listed, "db-readonly-username\ndb-secret-password").await.map(drop)

@@ -162,7 +162,7 @@ async fn check_remedies(shell: &Shell) -> Result<()> {
     let log = shell.one(&format!("kubectl -n kubernetes-vault logs deployment/{NAME}")).await?;
     ensure!(log.contains("run install.sh --apply --watcher") && log.contains("no-updates"), "{log}");
 
-    let printed = shell.one(&format!("! kubectl vault-secrets -n {NAMESPACE} -l app=misspelt-label")).await?;
+    let printed = shell.one(&format!("! kubernetes-vault secrets -n {NAMESPACE} -l app=misspelt-label")).await?;
     ensure!(
         printed.contains("vault-approle asks for rotation.typo") && printed.contains("add-application.sh"),
         "{printed}"
@@ -192,7 +192,7 @@ async fn outlasts_deleted_preview(
 
 /// The sidecar has the default interval, so only the watcher can have caused this restart.
 async fn check_one_restart(bed: &Testbed, shell: &Shell) -> Result<()> {
-    shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} -l app=restarts --prove")).await?;
+    shell.one(&format!("kubernetes-vault secrets -n {NAMESPACE} -l app=restarts --prove")).await?;
 
     let sets = list(bed, "/apis/apps/v1/{}/replicasets?labelSelector=app%3Drestarts").await?;
     ensure!(sets.len() == 2, "one change has caused {} rollouts", sets.len() - 1);

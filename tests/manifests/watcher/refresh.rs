@@ -105,7 +105,7 @@ async fn check_policy_in_vault(shell: &Shell) -> Result<()> {
 
 async fn patches_old_sidecars(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one(&format!("vault kv put {SECRET} password=second && vault write -f database/rotate-role/fixed")).await?;
-    shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} -l 'app in (file,static-role)' --wait 60s")).await?;
+    shell.one(&format!("kubernetes-vault secrets -n {NAMESPACE} -l 'app in (file,static-role)' --wait 60s")).await?;
 
     let first = address(bed).await?;
     wait_for_metric(&first, PATCHED, 3.0).await?;
@@ -127,8 +127,9 @@ async fn quota_delays_only_its_path(bed: &Testbed, shell: &Shell) -> Result<()> 
     shell.one("vault write sys/quotas/config enable_rate_limit_response_headers=true").await?;
     shell.one("vault write sys/quotas/rate-limit/database path=database/ rate=1 interval=1h block_interval=1h").await?;
 
-    let change =
-        format!("vault kv put {SECRET} password=third && kubectl vault-secrets -n {NAMESPACE} -l app=file --wait 30s");
+    let change = format!(
+        "vault kv put {SECRET} password=third && kubernetes-vault secrets -n {NAMESPACE} -l app=file --wait 30s"
+    );
     let result = async {
         wait_for_metric(&address, &["kubernetesvault_watcher_unchecked_pods"], 1.0).await?;
         shell.one(&change).await?;
@@ -155,7 +156,7 @@ async fn needs_its_admission_policy(bed: &Testbed, shell: &Shell) -> Result<()> 
 }
 
 async fn user_can_ask_once(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let secrets = format!("kubectl vault-secrets -n {NAMESPACE} --refresh");
+    let secrets = format!("kubernetes-vault secrets -n {NAMESPACE} --refresh");
     let before = annotations(bed).await?;
 
     let view = "create rolebinding viewer --clusterrole=view --user=viewer";

@@ -26,16 +26,16 @@ pub(super) async fn stops_the_restart(bed: &Testbed) -> Result<()> {
         write(shell, "it's").await?;
         for [name, _, state] in WORKLOADS {
             wait_for_event(bed, name, "SecretRefreshFailed", "The key password").await?;
-            shell.one(&format!("kubectl vault-secrets -n {NAMESPACE} -l app={name} --refresh")).await?;
+            shell.one(&format!("kubernetes-vault secrets -n {NAMESPACE} -l app={name} --refresh")).await?;
             wait_for_metric(&address(bed).await?, &["workload_pods{", &format!("\"{name}\""), state], 1.0).await?;
 
-            let printed = shell.one(&format!("! kubectl vault-secrets -n {NAMESPACE} -l app={name}")).await?;
+            let printed = shell.one(&format!("! kubernetes-vault secrets -n {NAMESPACE} -l app={name}")).await?;
             ensure!(printed.contains(state) && printed.contains("cannot write the new value"), "{printed}");
         }
 
         shell.one(&format!("vault kv put {SECRET} colour=green")).await?;
         wait_until_the_controller_knows(bed, shell).await?;
-        let printed = shell.one(&format!("! kubectl vault-secrets -n {NAMESPACE}")).await?;
+        let printed = shell.one(&format!("! kubernetes-vault secrets -n {NAMESPACE}")).await?;
         ensure!(!printed.contains("current") && !printed.contains("Restart the pods"), "{printed}");
         ensure!(list(bed, "/apis/apps/v1/{}/replicasets").await?.len() == 2, "a rollout has started");
 

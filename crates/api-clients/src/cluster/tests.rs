@@ -76,7 +76,7 @@ async fn silent_nodes_cost_one_time_limit() {
     assert_eq!(begin.elapsed(), LOG_LIMIT);
 
     for pod in pods {
-        let expected = if pod.node == "working" { State::Current } else { State::Unknown };
+        let expected = if pod.node == "working" { State::Unproven } else { State::Unknown };
         assert_eq!(state(&pod), expected);
     }
 }

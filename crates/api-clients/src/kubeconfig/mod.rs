@@ -40,10 +40,14 @@ pub struct KubeconfigFlags {
 
 impl KubeconfigFlags {
     /// For a command that asks a cluster only with the flag `required`. Other arguments stay as they are.
-    pub fn only_with(argument: clap::Arg, required: &'static str) -> clap::Arg {
-        let is_ours = ["context", "kubeconfig", "as_user", "as_group", "as_uid"].contains(&argument.get_id().as_str());
+    ///
+    /// `conflicts` are those of that flag. With one of them, clap would no longer require it.
+    pub fn only_with(argument: clap::Arg, required: &'static str, conflicts: &'static [&'static str]) -> clap::Arg {
+        if !["context", "kubeconfig", "as_user", "as_group", "as_uid"].contains(&argument.get_id().as_str()) {
+            return argument;
+        }
 
-        if is_ours { argument.requires(required).help_heading("The cluster") } else { argument }
+        argument.requires(required).conflicts_with_all(conflicts).help_heading("The cluster")
     }
 }
 

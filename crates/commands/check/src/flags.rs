@@ -18,8 +18,10 @@ Exit codes:
   2  the command line or the configuration is invalid
   3  a part could not be checked";
 
+const NOT_WITH_INJECTION: &[&str] = &["all_pods", "approles", "bindings"];
+
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
-#[command(mut_args = |argument| KubeconfigFlags::only_with(argument, "injection"))]
+#[command(mut_args = |argument| KubeconfigFlags::only_with(argument, "injection", NOT_WITH_INJECTION))]
 pub struct Flags {
     /// Also check running pods: their bindings, their AppRoles, and whether their keep sidecar can get a new token.
     #[arg(short = 'A', long)]
@@ -35,7 +37,7 @@ pub struct Flags {
     pub bindings: Option<PathBuf>,
     /// Check only the admission policies for the label, with dry runs of pods in --namespace. Needs the permission to
     /// create pods, but no configuration or Vault.
-    #[arg(long, conflicts_with_all = ["all_pods", "approles", "bindings"])]
+    #[arg(long, conflicts_with_all = NOT_WITH_INJECTION)]
     pub injection: bool,
     #[command(flatten)]
     pub kubeconfig: KubeconfigFlags,

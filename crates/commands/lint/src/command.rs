@@ -142,13 +142,17 @@ impl<R: Read> Reader<R> {
         let is_stdin = path == Path::new("-");
         let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
         let failed = |cause| InputError::Read { file: name.clone(), cause };
+        // A buffer that grows needs twice the memory, and leaves copies that are not zeroed.
+        let mut expected = 0;
         let source: Box<dyn Read + '_> = if is_stdin {
             Box::new(self.stdin.take().ok_or(InputError::NoInput)?)
         } else {
-            Box::new(File::open(path).map_err(failed)?)
+            let file = File::open(path).map_err(failed)?;
+            expected = file.metadata().map_err(failed)?.len().min(INPUT_BYTES_MAX as u64);
+            Box::new(file)
         };
 
-        let mut bytes = Zeroizing::new(Vec::new());
+        let mut bytes = Zeroizing::new(Vec::with_capacity(expected as usize + 1));
         let limit = INPUT_BYTES_MAX - self.bytes + 1;
         self.bytes += source.take(limit as u64).read_to_end(&mut bytes).map_err(failed)?;
 
@@ -157,7 +161,7 @@ impl<R: Read> Reader<R> {
         }
 
         match str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}')) {
-            Ok(text) if !text.contains('\0') => Ok(Input::new(name, dialect::without_helm_notes(text))),
+            Ok(text) if !text.contains('\0') => Ok(Input::new(&name, dialect::without_helm_notes(text))),
             _ => Err(InputError::NotText(name)),
         }
     }

@@ -58,8 +58,10 @@ pub(crate) enum InputError {
     TooManyRows,
     #[error("the input has more than {} MiB: check one release at a time", INPUT_BYTES_MAX >> 20)]
     TooLarge,
-    #[error("the containers read more than {USES_MAX} keys of Secrets and ConfigMaps: check one release at a time")]
-    TooManyUses,
+    #[error(
+        "the first containers read {0} keys of Secrets and ConfigMaps, and the limit is {USES_MAX}: check one release at a time"
+    )]
+    TooManyUses(usize),
     #[error(
         "the bcrypt hashes in {0} and earlier objects need more than {BCRYPT_CHECKS_MAX} comparisons with references: \
          check one release at a time, or give that object the annotation \

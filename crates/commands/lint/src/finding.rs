@@ -56,8 +56,9 @@ pub(crate) struct Findings {
 
 impl Location {
     pub(crate) fn new(object: &Object<'_>, value: &Node, key: &str, line_in_value: usize) -> Self {
-        let name = &object.input.name;
-        let file = Self::in_file(name, if name.is_empty() { 0 } else { object.input.line_in(value, line_in_value) });
+        let name = &object.document.input.name;
+        let file =
+            Self::in_file(name, if name.is_empty() { 0 } else { object.document.input.line_in(value, line_in_value) });
 
         Self {
             template: object.template().map(shortened),

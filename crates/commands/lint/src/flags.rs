@@ -23,10 +23,12 @@ Exit codes:
 /// The name of a role is also a key of a ConfigMap.
 const ROLE_BYTES_MAX: usize = 253;
 
+const NOT_WITH_CLUSTER: &[&str] = &["files", "values", "existing", "fix", "policy"];
+
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 #[command(group(ArgGroup::new("login").args(["approle", "role"]).requires("fix")))]
 #[command(group(ArgGroup::new("listing").args(["references", "policy"])))]
-#[command(mut_args = |argument| KubeconfigFlags::only_with(argument, "cluster"))]
+#[command(mut_args = |argument| KubeconfigFlags::only_with(argument, "cluster", NOT_WITH_CLUSTER))]
 pub struct Flags {
     /// Manifests in YAML or JSON [default: standard input, which is also -].
     #[arg(value_name = "FILE")]
@@ -81,10 +83,10 @@ pub struct Flags {
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub(crate) output: Format,
     /// Check the workloads, Secrets and ConfigMaps of the cluster, and what its pods report. Reads the Secrets.
-    #[arg(long, help_heading = "The cluster", conflicts_with_all = ["files", "values", "existing", "fix", "policy"])]
+    #[arg(long, help_heading = "The cluster", conflicts_with_all = NOT_WITH_CLUSTER)]
     pub(crate) cluster: bool,
     /// Check all namespaces.
-    #[arg(short = 'A', long, help_heading = "The cluster", requires = "cluster")]
+    #[arg(short = 'A', long, help_heading = "The cluster", requires = "cluster", conflicts_with_all = NOT_WITH_CLUSTER)]
     pub(crate) all_namespaces: bool,
     #[command(flatten)]
     pub(crate) kubeconfig: KubeconfigFlags,

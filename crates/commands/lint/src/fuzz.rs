@@ -26,7 +26,7 @@ spec:
 #[test]
 fn fixed_manifests_need_no_second_fix() {
     fuzzing::text(&[SEED, &SEED.replace("&l ", "")], |text| {
-        let input = |text: &str| [dialect::repaired(&Input::new(String::new(), text.to_owned().into()))];
+        let input = |text: &str| [dialect::repaired(&Input::new("", text.to_owned().into()))];
         let options = Options {
             namespace: None,
             values: &Values::default(),

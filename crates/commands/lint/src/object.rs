@@ -15,10 +15,9 @@ pub(crate) const MARK: (&str, &str) = ("references", "allowed");
 const NAME_BYTES_MAX: usize = 500;
 
 /// The parsed inputs.
-pub(crate) struct Manifests<'a> {
-    pub(crate) inputs: &'a [Input],
+pub(crate) struct Manifests {
     /// For each input.
-    documents: Vec<Vec<Document>>,
+    pub(crate) documents: Vec<Vec<Document>>,
     pub(crate) used: Budget,
 }
 
@@ -30,8 +29,8 @@ pub(crate) struct Object<'a> {
     pub(crate) kind: &'a str,
     pub(crate) namespace: Option<&'a str>,
     pub(crate) name: &'a str,
-    pub(crate) input: &'a Input,
-    pub(crate) input_index: usize,
+    /// The indexes of its input, and of its document there.
+    pub(crate) place: (usize, usize),
     pub(crate) document: &'a Document,
 }
 
@@ -43,17 +42,29 @@ pub struct ObjectName {
     pub name: String,
 }
 
-impl<'a> Manifests<'a> {
-    pub(crate) fn parse(inputs: &'a [Input], mut used: Budget) -> Result<Self, InputError> {
+impl Manifests {
+    pub(crate) fn parse(inputs: &[Input], mut used: Budget) -> Result<Self, InputError> {
         let documents = inputs.iter().map(|input| yaml::parse(input, &mut used)).collect::<Result<_, _>>()?;
-        Ok(Self { inputs, documents, used })
+        Ok(Self { documents, used })
+    }
+
+    /// `text` is that document after an edit.
+    pub(crate) fn replace(&mut self, (input, index): (usize, usize), text: &Input) -> Result<(), InputError> {
+        let old = &mut self.documents[input][index];
+        self.used = self.used.without(old.size);
+        // A `List` may be the whole input, and two trees of it would double the memory.
+        old.root = Node::from(&serde_json::Value::Null);
+
+        let new = yaml::parse(text, &mut self.used)?.pop().ok_or_else(|| text.error_at(0, Problem::NoObject))?;
+        *old = Document { range: 0..text.text.len(), ..new };
+        Ok(())
     }
 
     /// `namespace`: that of the objects which name none.
     pub(crate) fn objects<'b>(&'b self, namespace: Option<&'b str>) -> Result<Vec<Object<'b>>, InputError> {
         let mut objects = Vec::new();
-        for (index, input) in self.inputs.iter().enumerate() {
-            for document in &self.documents[index] {
+        for (input, documents) in self.documents.iter().enumerate() {
+            for (index, document) in documents.iter().enumerate() {
                 let root = Object {
                     node: &document.root,
                     api_version: "v1",
@@ -61,11 +72,11 @@ impl<'a> Manifests<'a> {
                     kind: "",
                     namespace,
                     name: "",
-                    input,
-                    input_index: index,
+                    place: (input, index),
                     document,
                 };
-                root.add(&document.root, &mut objects).map_err(|offset| input.error_at(offset, Problem::NoObject))?;
+                root.add(&document.root, &mut objects)
+                    .map_err(|offset| document.input.error_at(offset, Problem::NoObject))?;
             }
         }
 

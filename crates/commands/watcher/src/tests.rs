@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use verdicts::{Answer, Answers, Content};
 
-use super::PodState::{self, Current, Expired, Outdated, Unknown};
+use super::PodState::{self, Current, Expired, Outdated, Unknown, Unproven};
 use super::entry::LogRead;
 use super::selector::Selector;
 use super::state::State;
@@ -280,14 +280,14 @@ fn lease_expires_only_if_nothing_renews_it() {
 
     world.run(29);
     let expiries = Vec::from_iter(world.snapshot().workloads.iter().map(|(_, workload)| workload.expiry_seconds));
-    assert_eq!((world.states(), expiries), (vec![Current, Current], vec![Some(30), None]));
+    assert_eq!((world.states(), expiries), (vec![Unproven, Unproven], vec![Some(30), None]));
 
     // A change of the pod has it judged again, before its log is read again.
     world.run(1);
     world.pods.get_mut("sidecar").unwrap().0["metadata"]["resourceVersion"] = json!("2");
     world.list();
     world.state.judge(world.now(), world.second);
-    assert_eq!(world.states(), [Expired, Current]);
+    assert_eq!(world.states(), [Expired, Unproven]);
 
     world.run(300);
     assert_eq!(world.states(), [Expired, Expired]);

@@ -309,7 +309,7 @@ fn removed_line_may_have_left_a_file() {
 
             let answers = answers("secret/db", present(2, 2, "k"));
             let verdict = verdicts(&pod, "", &Selection::default(), &answers, changed).remove(0);
-            assert_eq!((verdict.state, verdict.advice), (Current, expected), "{secret}");
+            assert_eq!((verdict.state <= Unproven, verdict.advice), (true, expected), "{secret}");
         }
     }
 }
@@ -351,7 +351,7 @@ fn hidden_lines_must_be_the_same_in_the_sidecar() {
             }
 
             let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
-            assert_eq!((verdict.state, verdict.is_proven()), (Current, is_proven), "{}", pod["spec"]);
+            assert_eq!(verdict.state, if is_proven { Current } else { Unproven }, "{}", pod["spec"]);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The init container finishes at second 100, and the clock shows 10,000. The summaries are JSON, which fixes their format.
 
+mod all_keys;
 mod hand_written;
 mod pairs;
 mod proof;
@@ -147,9 +148,9 @@ fn another_vault_proves_nothing() {
 #[test]
 fn kind_and_expiry_decide_without_versions() {
     for (kind, expires, expected) in [
-        ("lease", NOW + 1, Current),
+        ("lease", NOW + 1, Unproven),
         ("lease", NOW, Expired),
-        ("expiring", NOW + 1, Current),
+        ("expiring", NOW + 1, Unproven),
         ("staticRole", NOW + 1, Unknown),
         ("staticRole", 200, Expired),
         ("unversioned", NOW + 1, Unknown),
@@ -185,7 +186,7 @@ fn variable_has_the_value_of_its_containers_start() {
         (0, 101, [true, true], Outdated),
         (201, 202, [false, false], Current),
         (200, 200, [true, false], Outdated),
-        (200, 200, [true, true], Current),
+        (200, 200, [true, true], Unproven),
         (150, 300, [false, false], Unknown),
     ] {
         let state = state(&with_sidecar(exited, started), &line(&changed(&variable(), reads)));
@@ -247,7 +248,7 @@ fn finished_init_container_counts_if_it_could_write() {
 fn lease_is_unknown_until_the_refresh_is_done() {
     let mut pod = with_sidecar(0, 101);
     pod["metadata"]["annotations"]["pod.boostport.com/vault-refresh"] = json!("a");
-    for (done, expected) in [(None, Unknown), (Some(1), Unknown), (Some(0xe40c_292c_u32), Current)] {
+    for (done, expected) in [(None, Unknown), (Some(1), Unknown), (Some(0xe40c_292c_u32), Unproven)] {
         let summary = json!({"sources": [{"source": "secret/db", "kind": "lease"}], "refresh": done});
         assert_eq!(state(&pod, &format!("secrets={summary}")), expected);
     }

@@ -33,7 +33,7 @@ fn only_the_newest_pin_is_proven() {
         let answers = answers(&source, present(number, number, "k"));
 
         let verdict = verdicts(&pod, "", &Selection::default(), &answers, None).remove(0);
-        assert_eq!((verdict.state, verdict.detail.as_str(), verdict.is_proven()), (Current, detail, number == 2));
+        assert_eq!((verdict.state, verdict.detail.as_str()), (if number == 2 { Current } else { Unproven }, detail));
         assert_eq!((verdict.version, verdict.vault_version), (Some(number), Some(2)));
 
         let in_release = of_release(&references::parse(&source).unwrap().source, Some("k"), &answers);
@@ -204,15 +204,15 @@ fn row_has_its_doubt_first_and_the_earliest_expiry() {
     }
 
     let row = json!(rows.finish()[0]);
-    assert_eq!(json!([row["state"], row["proven"], row["secrets"][1]["proven"]]), json!(["current", false, true]));
+    assert_eq!(json!([row["state"], row["proven"], row["secrets"][1]["proven"]]), json!(["unproven", false, true]));
     assert_eq!(row["secrets"][0]["pods"], json!(["b", "c"]));
     assert_eq!(row["secrets"][0]["expiresAt"], "1970-01-02T00:00:00Z");
 }
 
 #[test]
-fn doubt_is_worse_than_a_proof_and_is_shown_as_current() {
+fn doubt_is_worse_than_a_proof_and_is_not_called_current() {
     let doubt = Verdict::doubt("a doubt", Advice::Restart);
     assert!(Verdict::PROVEN.state < doubt.state && doubt.state < Unknown);
 
-    assert_eq!((doubt.state.to_string().as_str(), &json!(doubt)["state"]), ("current", &json!("current")));
+    assert_eq!((doubt.state.to_string().as_str(), &json!(doubt)["state"]), ("unproven", &json!("unproven")));
 }

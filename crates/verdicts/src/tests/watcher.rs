@@ -207,15 +207,21 @@ fn only_a_sidecar_knows_that_a_value_differs() {
 }
 
 #[test]
-fn stored_certificate_has_an_expiry_but_stays_current() {
+fn stored_certificate_is_current_until_it_expires() {
     let answers = answers("secret/db", present(2, 2, "k"));
-    let message = format!("{}\ncertificate-expires=12;", line(&kv(2)));
 
-    for (pod, expected) in
-        [(pod(&message), Some(12)), (pod(&message[..message.len() - 2]), None), (with_sidecar(0, 101), Some(7))]
-    {
-        let status = status(&pod, &[with(kv(2), "certificateExpiresSeconds", json!(7))], &answers, None);
-        assert_eq!((status.state, status.certificate_expiry_seconds), (Current, expected));
+    for (expiry, state) in [(NOW + 1, Current), (NOW, Expired)] {
+        let message = format!("{}\ncertificate-expires={expiry};", line(&kv(2)));
+        let cut = pod(&message[..message.len() - 2]);
+
+        for (pod, expected) in [
+            (pod(&message), (state, Some(expiry))),
+            (cut, (Current, None)),
+            (with_sidecar(0, 101), (state, Some(expiry))),
+        ] {
+            let status = status(&pod, &[with(kv(2), "certificateExpiresSeconds", json!(expiry))], &answers, None);
+            assert_eq!((status.state, status.certificate_expiry_seconds), expected);
+        }
     }
 }
 

@@ -165,3 +165,13 @@ fn short_rsa_key_of_a_ca_is_named() {
 fn provider() -> rustls::crypto::CryptoProvider {
     rustls::crypto::aws_lc_rs::default_provider()
 }
+
+#[test]
+fn joined_files_keep_each_certificate() {
+    let [old, new] = ["old", "new"].map(|name| self_signed(name, true, 2040));
+
+    for between in ["", " ", "\n", "\r\n", "\u{feff}", "\n\u{feff}", "\n# the new one\n"] {
+        let joined = format!("\u{feff}{}{between}{}", old.pem.trim_end(), new.pem.trim_end());
+        assert_eq!(certificates(joined.as_bytes()), Ok(vec![old.der.clone(), new.der.clone()]), "{between:?}");
+    }
+}

@@ -50,6 +50,22 @@ pub(super) async fn check_tests_an_approle_before_a_pod_exists(suite: &Suite) ->
     found(&checked.run_with(&flags).await?, 1, "error", &["has no secret_ids", "bind_secret_id=true"])
 }
 
+pub(super) async fn check_finds_the_last_of_many_approles(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "many").await?;
+    let (checked, write_policy) = with_policy(suite, &namespace).await?;
+    write_policy(r#"path "auth/approle/role/+/secret-id" { capabilities = ["update"] }"#).await?;
+
+    let name = suite.name("many");
+    let roles = Vec::from_iter((100..=201).map(|number| format!("{name}-{number}")));
+    let (deleted, existing) = roles.split_last().context("no role")?;
+    for role in existing {
+        suite.vault()?.write(&format!("auth/approle/role/{role}"), &json!({"token_ttl": 60})).await?;
+    }
+
+    let flags = Vec::from_iter(roles.iter().flat_map(|role| ["--approle", role]));
+    found(&checked.run_with(&flags).await?, 1, "error", &[deleted, "does not exist"])
+}
+
 pub(super) async fn check_warns_if_the_policy_changes_approles(suite: &Suite) -> Result<()> {
     let (checked, write_policy) = with_policy(suite, &namespace(suite, "broad").await?).await?;
     for (path, warns) in [

@@ -159,7 +159,7 @@ impl<'a> Keys<'a> {
             self.uses.set(self.uses.get() + keys);
         }
 
-        if self.uses.get() > USES_MAX { Err(InputError::TooManyUses) } else { Ok(()) }
+        if self.uses.get() > USES_MAX { Err(InputError::TooManyUses(self.uses.get())) } else { Ok(()) }
     }
 
     /// Returns the references that a pod reads, and how many files it gets of each object. `whole`: the objects that count

@@ -95,7 +95,7 @@ pub(super) fn check_data(keys: &Keys<'_>, results: &mut Results) -> Result<(), I
             }
 
             let mut steps = BTreeSet::new();
-            match yaml::parse(&Input::new(String::new(), text.to_owned().into()), &mut used) {
+            match yaml::parse(&Input::new("", text.to_owned().into()), &mut used) {
                 Ok(documents) => {
                     for pod in documents.iter().flat_map(|one| workload::by_shape(&one.root, Origin::BuiltIn)) {
                         steps.extend(missing_steps(entry.object, pod, keys, results)?);

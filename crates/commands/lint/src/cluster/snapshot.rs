@@ -179,5 +179,5 @@ fn input(Resource { api_version, kind, .. }: &Resource, items: &[Zeroizing<Strin
     }
     parts.push("]}");
 
-    Input::new(String::new(), parts.concat().into())
+    Input::new("", parts.concat().into())
 }

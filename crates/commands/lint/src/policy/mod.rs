@@ -5,6 +5,7 @@
 mod functions;
 mod program;
 mod request;
+pub(crate) mod threads;
 mod validation;
 
 use std::collections::HashMap;
@@ -26,10 +27,6 @@ const POD_BYTES_MAX: usize = 1_500_000;
 
 /// The API server allows an expression a cost of a million, and an iteration of ours costs about 20.
 const ITERATIONS_MAX: u64 = 50_000;
-
-/// The parser and the evaluator are recursive. Their depth depends on the policies, and not on a pod's size. A debug
-/// build needs the most.
-const STACK_BYTES: usize = 128 << 20;
 
 static FOR_APPROLE: LazyLock<Result<Policies, Failure>> =
     LazyLock::new(|| Policies::compile(&mutating(APPROLE_LOGIN)?, settings("vault-approle", "vault-init-container")));
@@ -70,13 +67,7 @@ pub(crate) fn review(requests: &[&Request]) -> Vec<Result<Verdict, Failure>> {
     let review_one = |request: &&Request| {
         catch_unwind(AssertUnwindSafe(|| verdict(request, &deadline))).map_err(Failure::evaluator)?
     };
-    on_large_stack(|| requests.iter().map(review_one).collect())
-        .unwrap_or_else(|| vec![Err(Failure::Evaluator); requests.len()])
-}
-
-pub(crate) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
-    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    std::thread::scope(|scope| thread.spawn_scoped(scope, work).ok()?.join().ok())
+    threads::map(requests, review_one).unwrap_or_else(|| vec![Err(Failure::Evaluator); requests.len()])
 }
 
 fn verdict(request: &Request, deadline: &Deadline) -> Result<Verdict, Failure> {

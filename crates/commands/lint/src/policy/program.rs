@@ -7,6 +7,7 @@ use cel::{Context, Env, ExecutionError, Program, Value};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
+use super::threads;
 use crate::error::Failure;
 
 /// These lists follow the random order of a map. They are sorted, so that each run prints the same message.
@@ -46,22 +47,23 @@ pub(super) struct Policy {
 
 impl Policy {
     pub(super) fn compile(env: &Env, spec: &Spec) -> Result<Self, Failure> {
-        let compile = |source: &str| env.compile(source).map_err(Failure::evaluator);
-        let variable = |rule: &Rule| Ok((rule.name.clone(), compile(&rule.expression)?));
-        let validation = |rule: &Rule| {
-            let literal = Json::from(rule.message.as_str()).to_string();
-            Ok((compile(&rule.expression)?, compile(rule.message_expression.as_ref().unwrap_or(&literal))?))
-        };
+        let literal = |rule: &Rule| Json::from(rule.message.as_str()).to_string();
+        let expressions = |rules: &[Rule]| Vec::from_iter(rules.iter().map(|rule| rule.expression.clone()));
 
+        // The parser takes most of the time of a small input, so all expressions are one job.
+        let mut sources = [expressions(&spec.match_conditions), expressions(&spec.variables)].concat();
+        sources.extend(spec.mutations.iter().map(|one| one.json_patch.expression.clone()));
+        for rule in &spec.validations {
+            sources.extend([rule.expression.clone(), rule.message_expression.clone().unwrap_or_else(|| literal(rule))]);
+        }
+
+        let programs = threads::map(&sources, |source| env.compile(source).ok()).ok_or(Failure::Evaluator)?;
+        let mut programs = programs.into_iter().collect::<Option<Vec<_>>>().ok_or(Failure::Evaluator)?.into_iter();
         Ok(Self {
-            conditions: spec.match_conditions.iter().map(|rule| compile(&rule.expression)).collect::<Result<_, _>>()?,
-            variables: spec.variables.iter().map(variable).collect::<Result<_, Failure>>()?,
-            mutations: spec
-                .mutations
-                .iter()
-                .map(|one| compile(&one.json_patch.expression))
-                .collect::<Result<_, _>>()?,
-            validations: spec.validations.iter().map(validation).collect::<Result<_, Failure>>()?,
+            conditions: programs.by_ref().take(spec.match_conditions.len()).collect(),
+            variables: spec.variables.iter().map(|rule| rule.name.clone()).zip(programs.by_ref()).collect(),
+            mutations: programs.by_ref().take(spec.mutations.len()).collect(),
+            validations: std::iter::from_fn(|| programs.next().zip(programs.next())).collect(),
         })
     }
 

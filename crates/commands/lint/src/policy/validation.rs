@@ -19,7 +19,7 @@ pub(crate) fn unquoted_option(pod: &Pod<'_>) -> Option<String> {
 
 fn is_string(node: &Node) -> bool {
     let Value::Scalar(scalar) = &node.value else { return false };
-    let is_word = typed(&scalar.text).is_string() && !scalar.text.parse().is_ok_and(f64::is_finite);
+    let is_word = typed(scalar.text()).is_string() && !scalar.text().parse().is_ok_and(f64::is_finite);
     !scalar.is_plain || scalar.tag.is_some() || is_word
 }
 

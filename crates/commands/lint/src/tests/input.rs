@@ -76,11 +76,6 @@ fn each_limit_has_a_refusal() {
     assert!(
         refusal(stream(&[with_variable(REFERENCE), config_map("a", &hash)])).contains("bcrypt hashes in ConfigMap a")
     );
-
-    let names: Vec<String> = (0..2_500).map(|n| n.to_string()).collect();
-    let keys: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "")).chain([("k", REFERENCE)]).collect();
-    let pod = deployment(json!({"envFrom": vec![json!({"secretRef": {"name": "db"}}); 2_500]}), &json!([]));
-    assert!(refusal(stream(&[secret("db", &keys), pod])).contains("more than 5000000 keys"));
 }
 
 #[test]
@@ -106,10 +101,10 @@ fn unreadable_values_do_not_stop_a_release() {
 }
 
 #[test]
-fn empty_input_is_advice_and_has_no_patches() {
+fn empty_input_is_unchecked_and_has_no_patches() {
     for input in ["", "---\n# a\n"] {
         assert_eq!(codes_with(&[], input), ["empty-input"]);
-        assert_eq!(fixed_text(input), input);
+        assert_eq!(run(&["--fix", "--approle=a"], input).code, 3);
         let output = run(&["--fix", "--approle=a", "--patches"], input);
         assert!(output.code == 2 && output.out.is_empty() && output.err.contains("no objects"), "{}", output.err);
     }

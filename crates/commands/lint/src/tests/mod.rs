@@ -3,10 +3,12 @@
 mod findings;
 mod fix;
 mod input;
+mod limits;
 mod no_effect;
 mod output;
 mod policies;
 mod readers;
+mod unchecked;
 mod vault_policy;
 
 use base64::Engine as _;
@@ -66,7 +68,7 @@ fn codes(objects: &[Value]) -> Vec<String> {
 /// The output of `--fix`, which a second run must not change.
 fn fixed_text(input: &str) -> String {
     let fix = |input: &str| {
-        let output = run(&["--fix", "--approle=shop.web"], input);
+        let output = run(&["--fix", "--approle=shop.web", "--no-values"], input);
         assert_eq!(output.code, 0, "{}\n{input}", output.err);
         output.out.to_string()
     };

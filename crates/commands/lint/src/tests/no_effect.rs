@@ -10,15 +10,20 @@ fn with_annotation(mut object: Value) -> Value {
 }
 
 #[test]
-fn note_changes_no_exit_code() {
-    let input = stream(&[with_annotation(labelled(with_variable(REFERENCE), &[]))]);
+fn annotation_on_the_deployment_is_an_error() {
+    let workload = with_annotation(labelled(with_variable(REFERENCE), &[]));
+    let output = run(&["--fix", "--approle=a"], stream(std::slice::from_ref(&workload)));
+    assert!(output.code == 1 && output.out.is_empty() && output.err.starts_with("error[no-effect]"), "{}", output.err);
 
-    let output = run(&["--strict"], &input);
+    assert_eq!(codes(&[ignored(workload)]), NONE);
+}
+
+#[test]
+fn note_changes_no_exit_code() {
+    let output = run(&["--strict"], stream(&[with_annotation(config_map("a", "b"))]));
+
     assert_eq!(output.code, 0);
     assert!(output.out.starts_with("note[no-effect]") && output.out.ends_with("Advice: 0. Notes: 1.\n"));
-
-    let fixed = run(&["--strict", "--fix", "--approle=a"], &input);
-    assert_eq!((fixed.code, fixed.out.as_str()), (0, input.as_str()));
 }
 
 #[test]

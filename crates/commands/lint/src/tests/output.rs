@@ -35,8 +35,8 @@ fn finding_has_the_line_of_the_users_file() {
 
 #[test]
 fn strict_fails_on_advice() {
-    assert_eq!(run(&["--fix", "--approle=a"], RELEASE).code, 0);
-    let output = run(&["--fix", "--approle=a", "--strict"], RELEASE);
+    assert_eq!(run(&["--fix", "--approle=a", "--no-values"], RELEASE).code, 0);
+    let output = run(&["--fix", "--approle=a", "--no-values", "--strict"], RELEASE);
     assert!(output.code == 1 && output.out.is_empty() && output.err.starts_with("advice["), "{}", output.err);
 }
 

@@ -13,14 +13,18 @@ fn with_options(options: &[(&str, &str)]) -> Value {
 
 /// Returns the completed pod, or the refusal.
 fn admit(text: String) -> Result<Value, String> {
-    let inputs = [Input::new(String::new(), text.into())];
+    let inputs = [Input::new("", text.into())];
     let manifests = Manifests::parse(&inputs, crate::yaml::Budget::default()).unwrap();
     let object = &manifests.objects(None).unwrap()[0];
     let template = &workload::pods(object)[0];
     let has_token = template.node.text_at(&["spec", "automountServiceAccountToken"]) != Some("false");
-    let mut pod = Request::new(object, template, None).pod(has_token).unwrap();
-    let refusal = policy::on_large_stack(|| policy::admit(&mut pod, &cel::Deadline::after(TIME_MAX)));
-    refusal.unwrap().unwrap().map_or(Ok(pod), Err)
+    let request = Request::new(object, template, None);
+    let admit = |request: &Request| {
+        let mut pod = request.pod(has_token).unwrap();
+        policy::admit(&mut pod, &cel::Deadline::after(TIME_MAX)).unwrap().map_or(Ok(pod), Err)
+    };
+
+    policy::threads::map(&[request], admit).unwrap().remove(0)
 }
 
 /// The parts of an admitted pod that depend neither on the installation nor on the API server's defaults.

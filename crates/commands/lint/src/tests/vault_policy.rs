@@ -6,6 +6,10 @@ fn policy(more: &[&str], objects: &[Value]) -> Output {
     run(&[&["--fix", "--approle=shop.web", "--policy=shop.web"], more].concat(), stream(objects))
 }
 
+fn reading(source: &str) -> Value {
+    annotated(with_variable(&format!("vault:{source}#k")), &[("keep", "true")])
+}
+
 #[test]
 fn each_reference_gets_its_least_rule() {
     let mounts = ["--mount=team/kv=kv2", "--mount=old=kv1", "--mount=team/pki=pki"];
@@ -23,7 +27,7 @@ fn each_reference_gets_its_least_rule() {
         ("pki/issue/a?common_name=*.a", "pki/issue/a", "update"),
         ("team/pki/issue/a", "team/pki/issue/a", "update"),
     ] {
-        let output = policy(&mounts, &[with_variable(&format!("vault:{source}#k"))]);
+        let output = policy(&mounts, &[reading(source)]);
         assert_eq!(*output.out, format!("path \"{path}\" {{ capabilities = [\"{capability}\"] }}\n"), "{}", output.err);
     }
 }
@@ -79,7 +83,7 @@ fn unseen_object_stops_the_policy() {
         let objects = [other.clone(), reader];
         let output = policy(&[], &objects);
         assert!(
-            output.code == 1 && output.out.is_empty() && output.err.contains("--no-references-in"),
+            output.code == 3 && output.out.is_empty() && output.err.contains("--no-references-in"),
             "{}",
             output.err
         );
@@ -115,7 +119,7 @@ fn guessed_engine_is_named_beside_the_policy() {
 #[test]
 fn guess_names_the_option_that_confirms_it() {
     for (source, mount) in [("pki/issue/a", "pki=pki"), ("database/creds/a?namespace=shop", "database=other")] {
-        let objects = [with_variable(&format!("vault:{source}#k"))];
+        let objects = [reading(source)];
 
         let guessed = policy(&[], &objects);
         assert!(guessed.err.contains(&format!("--mount {mount}")), "{source}: {}", guessed.err);
@@ -143,7 +147,7 @@ fn only_lease_in_child_namespace_adds_rules() {
         ("kv/data/creds/a?namespace=shop", &[]),
         ("old/creds/a?namespace=shop", &[]),
     ] {
-        let output = policy(&mounts, &[with_variable(&format!("vault:{source}#k"))]);
+        let output = policy(&mounts, &[reading(source)]);
         assert_eq!(output.code, 0, "{source}: {}", output.err);
         assert_eq!(output.out.lines().skip(1).collect::<Vec<_>>(), expected, "{source}");
     }

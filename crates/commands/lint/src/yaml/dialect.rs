@@ -26,7 +26,7 @@ pub(crate) fn without_helm_notes(text: &str) -> Zeroizing<String> {
 
 /// An error that Helm would report too stays in the text.
 pub(crate) fn repaired(input: &Input) -> Input {
-    let mut text = input.text.clone();
+    let mut text = Zeroizing::clone(&input.text);
     let mut start = 0;
     for _ in 0..REPAIR_BYTES_MAX / text.len().max(1) {
         let Some((document, error)) = first_error(&text[start..]) else { break };
@@ -46,7 +46,7 @@ pub(crate) fn repaired(input: &Input) -> Input {
         start += document;
     }
 
-    Input::new(input.name.clone(), text)
+    Input::new(&input.name, text)
 }
 
 /// Also returns the offset of the document that has the error.

@@ -2,6 +2,8 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::rc::Rc;
 
 use zeroize::Zeroizing;
 
@@ -11,28 +13,31 @@ use crate::error::{InputError, Problem};
 /// The new text for each range of bytes. No two ranges overlap.
 pub(crate) type Edits = BTreeMap<(usize, usize), Zeroizing<String>>;
 
-/// A file, or standard input.
+/// A file, standard input, or an edited part of one.
 #[derive(Clone)]
 pub(crate) struct Input {
-    pub(crate) name: String,
-    pub(crate) text: Zeroizing<String>,
+    pub(crate) name: Rc<str>,
+    pub(crate) text: Rc<Zeroizing<String>>,
+    first_line: usize,
     /// The offset in `text` of each line break that the user's file has.
-    line_breaks: OnceCell<Vec<usize>>,
+    line_breaks: Rc<OnceCell<Vec<usize>>>,
 }
 
 impl Input {
-    pub(crate) fn new(name: String, text: Zeroizing<String>) -> Self {
-        Self { name, text, line_breaks: OnceCell::new() }
+    pub(crate) fn new(name: &str, text: Zeroizing<String>) -> Self {
+        Self { name: name.into(), text: Rc::new(text), first_line: 1, line_breaks: Rc::default() }
     }
 
-    pub(crate) fn edited(&self, edits: &Edits) -> Self {
-        let mut parts = Vec::new();
-        let mut old_breaks = self.line_breaks().iter().copied().peekable();
+    /// Returns this part of the text, in which all edits lie.
+    pub(crate) fn edited(&self, part: &Range<usize>, edits: &Edits) -> Self {
+        let skipped = self.line_breaks().partition_point(|line_break| *line_break < part.start);
+        let mut old_breaks = self.line_breaks()[skipped..].iter().copied().peekable();
         let mut new_breaks = Vec::new();
 
-        let mut copied = 0;
+        let mut parts = Vec::new();
+        let mut copied = part.start;
         let mut written = 0;
-        let last = ((self.text.len(), usize::MAX), "");
+        let last = ((part.end, part.end), "");
         for ((start, end), new) in edits.iter().map(|(range, new)| (*range, new.as_str())).chain([last]) {
             parts.extend([&self.text[copied..start], new]);
             let new_end = written + (start - copied) + new.len();
@@ -45,7 +50,12 @@ impl Input {
             written = new_end;
         }
 
-        Self { name: self.name.clone(), text: parts.concat().into(), line_breaks: new_breaks.into() }
+        Self {
+            name: Rc::clone(&self.name),
+            text: Rc::new(parts.concat().into()),
+            first_line: self.first_line + skipped,
+            line_breaks: Rc::new(new_breaks.into()),
+        }
     }
 
     /// A value in base64 or with `\n` has more lines than the file shows.
@@ -56,11 +66,11 @@ impl Input {
     }
 
     pub(crate) fn error_at(&self, offset: usize, problem: Problem) -> InputError {
-        InputError::At { file: self.name.clone(), line: self.line_at(offset), problem }
+        InputError::At { file: self.name.to_string(), line: self.line_at(offset), problem }
     }
 
     fn line_at(&self, offset: usize) -> usize {
-        self.line_breaks().partition_point(|line_break| *line_break < offset) + 1
+        self.first_line + self.line_breaks().partition_point(|line_break| *line_break < offset)
     }
 
     fn line_breaks(&self) -> &[usize] {

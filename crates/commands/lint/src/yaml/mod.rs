@@ -8,6 +8,7 @@ mod input;
 mod parse;
 pub(crate) mod write;
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -17,6 +18,11 @@ pub(crate) use self::input::{Edits, Input};
 pub(crate) use self::parse::{Budget, is_json, parse};
 
 pub(crate) struct Document {
+    pub(crate) input: Input,
+    /// Its part of the input, with all that stands between the previous document and it.
+    pub(crate) range: Range<usize>,
+    /// What it takes of the limits.
+    pub(crate) size: Budget,
     pub(crate) root: Node,
     /// It has no anchor, no merge and only ordinary keys, so a change at one place changes nothing else.
     pub(crate) is_simple: bool,
@@ -34,17 +40,22 @@ pub(crate) struct Node {
 
 #[derive(Clone)]
 pub(crate) enum Value {
-    Scalar(Rc<Scalar>),
+    Scalar(Scalar),
     List(Rc<[Node]>, Style),
     Map(Rc<[(Node, Node)]>, Style),
 }
 
+/// Most scalars stand in the input as they are, and so need no memory of their own.
+#[derive(Clone)]
 pub(crate) struct Scalar {
-    pub(crate) text: Zeroizing<String>,
+    source: Rc<Zeroizing<String>>,
+    /// The limit of the input is far below 4 GiB.
+    range: Range<u32>,
     /// Without quotes, so that it may be a number, a Boolean or null.
     pub(crate) is_plain: bool,
+    is_null: bool,
     /// Such as `tag:yaml.org,2002:str`.
-    pub(crate) tag: Option<Box<str>>,
+    pub(crate) tag: Option<Rc<String>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,6 +72,30 @@ pub(crate) enum Step<'a> {
     Index(usize),
 }
 
+impl Scalar {
+    fn new(text: Cow<'_, str>, input: Option<&Input>, is_plain: bool) -> Self {
+        let is_null = is_plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
+        let length = text.len();
+
+        let in_input = input.filter(|input| input.text.as_bytes().as_ptr_range().contains(&text.as_ptr()));
+        let (start, source) = match in_input {
+            Some(input) => (text.as_ptr().addr() - input.text.as_ptr().addr(), Rc::clone(&input.text)),
+            None => (0, Rc::new(text.into_owned().into())),
+        };
+
+        Self { source, range: start as u32..(start + length) as u32, is_plain, is_null, tag: None }
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.source[self.range.start as usize..self.range.end as usize]
+    }
+
+    /// Most keys have another length, which saves the read of their text.
+    fn is(&self, text: &str) -> bool {
+        self.range.len() == text.len() && !self.is_null && self.text() == text
+    }
+}
+
 impl<'a> Step<'a> {
     pub(crate) fn key(&self) -> Option<&'a str> {
         if let Self::Key(key) = self { Some(key) } else { None }
@@ -71,8 +106,7 @@ impl Node {
     /// `None` for null, a list and a mapping.
     pub(crate) fn text(&self) -> Option<&str> {
         let Value::Scalar(scalar) = &self.value else { return None };
-        let is_null = scalar.is_plain && matches!(scalar.text.as_str(), "" | "~" | "null" | "Null" | "NULL");
-        (!is_null).then_some(scalar.text.as_str())
+        (!scalar.is_null).then(|| scalar.text())
     }
 
     pub(crate) fn items(&self) -> &[Self] {
@@ -89,7 +123,7 @@ impl Node {
 
     /// Charts often repeat a key. As in Kubernetes, the last one counts.
     pub(crate) fn pair(&self, key: &str) -> Option<&(Self, Self)> {
-        self.pairs().iter().rfind(|(other, _)| other.text() == Some(key))
+        self.pairs().iter().rfind(|(other, _)| matches!(&other.value, Value::Scalar(scalar) if scalar.is(key)))
     }
 
     pub(crate) fn at(&self, path: &[&str]) -> Option<&Self> {

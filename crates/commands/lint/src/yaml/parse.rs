@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
-use std::rc::Rc;
 
 use granit_parser::{Event, Parser, ScalarStyle, StrInput, StructureStyle, options};
 use serde::de::IgnoredAny;
@@ -17,6 +16,12 @@ pub(crate) struct Budget {
     bytes: usize,
 }
 
+impl Budget {
+    pub(crate) fn without(self, part: Self) -> Self {
+        Self { nodes: self.nodes - part.nodes, bytes: self.bytes - part.bytes }
+    }
+}
+
 struct Anchor {
     node: Node,
     size: Budget,
@@ -24,6 +29,7 @@ struct Anchor {
 }
 
 struct Builder<'a> {
+    input: &'a Input,
     text: &'a str,
     parser: Parser<'a, StrInput<'a>>,
     /// Of the part of the text that the parser reads.
@@ -44,6 +50,7 @@ pub(crate) fn parse(input: &Input, used: &mut Budget) -> Result<Vec<Document>, I
     for part in json_values(text).unwrap_or_else(|| std::iter::once(0..text.len()).collect()) {
         let options = options! { emit_comments: false, block_scalar_eof_without_line_feed: true };
         let mut builder = Builder {
+            input,
             text,
             parser: Parser::new_from_str_with_options(&text[part.clone()], options),
             offset: part.start,
@@ -96,6 +103,7 @@ impl<'a> Builder<'a> {
                 Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
                 first => {
                     self.is_simple = true;
+                    let before = *self.used;
                     let root = self.node(first, 1)?;
                     self.anchors = HashMap::new();
 
@@ -104,7 +112,16 @@ impl<'a> Builder<'a> {
                     comments_start = root.span.end;
 
                     if root.text().is_some() || !matches!(root.value, Value::Scalar(_)) {
-                        documents.push(Document { root, is_simple: self.is_simple, template });
+                        let range = documents.last().map_or(0, |previous| previous.range.end)..root.span.end;
+                        let size = self.used.without(before);
+                        documents.push(Document {
+                            input: self.input.clone(),
+                            range,
+                            size,
+                            root,
+                            is_simple: self.is_simple,
+                            template,
+                        });
                     }
                 }
             }
@@ -136,9 +153,9 @@ impl<'a> Builder<'a> {
         let (value, anchor) = match first {
             Event::Scalar(text, style, anchor, tag) => {
                 self.count(Budget { nodes: 0, bytes: text.len() }, depth)?;
-                let tag = tag.map(|tag| format!("{}{}", tag.handle(), tag.suffix()).into());
-                let scalar = Scalar { text: text.into_owned().into(), is_plain: style == ScalarStyle::Plain, tag };
-                (Value::Scalar(Rc::new(scalar)), anchor)
+                let mut scalar = Scalar::new(text, Some(self.input), style == ScalarStyle::Plain);
+                scalar.tag = tag.map(|tag| format!("{}{}", tag.handle(), tag.suffix()).into());
+                (Value::Scalar(scalar), anchor)
             }
             Event::SequenceStart(style, anchor, _) => (Value::List(self.items(depth)?.into(), style.into()), anchor),
             Event::MappingStart(style, anchor, _) => (Value::Map(self.pairs(depth)?.into(), style.into()), anchor),
@@ -149,8 +166,7 @@ impl<'a> Builder<'a> {
         let node = Node { span: start..self.span.end.max(start), value };
         if anchor != 0 {
             self.is_simple = false;
-            let size =
-                Budget { nodes: self.used.nodes - used_before.nodes, bytes: self.used.bytes - used_before.bytes };
+            let size = self.used.without(used_before);
             self.anchors.insert(anchor, Anchor { node: node.clone(), size, height: self.deepest - depth });
         }
 
@@ -184,7 +200,7 @@ impl<'a> Builder<'a> {
                 first => self.node(first, depth + 1)?,
             };
             let Value::Scalar(name) = &key.value else { return Err(Problem::Key) };
-            let is_merge = name.is_plain && *name.text == "<<";
+            let is_merge = name.is_plain && name.text() == "<<";
             let has_colon = self.text[key.span.end..].trim_start_matches(' ').starts_with(':');
             self.is_simple &= has_colon && !is_merge && name.tag.is_none();
 

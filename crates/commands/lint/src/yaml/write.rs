@@ -1,7 +1,5 @@
 //! Writes a tree as block YAML, without aliases.
 
-use std::rc::Rc;
-
 use references::encoding::json;
 
 use super::{Node, Scalar, Style, Value};
@@ -34,7 +32,7 @@ fn inline(node: &Node, column: usize) -> String {
         Value::Map(..) => "{}".to_owned(),
         Value::Scalar(scalar) => {
             let tag = scalar.tag.as_ref().map(|tag| format!("!<{tag}> ")).unwrap_or_default();
-            tag + &literal(&scalar.text, column).unwrap_or_else(|| one_line(scalar))
+            tag + &literal(scalar.text(), column).unwrap_or_else(|| one_line(scalar))
         }
     }
 }
@@ -48,7 +46,7 @@ fn key_text(key: &Node) -> String {
 }
 
 fn one_line(scalar: &Scalar) -> String {
-    let text = scalar.text.as_str();
+    let text = scalar.text();
     let is_word = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "./_-,".contains(c))
         && !KEYWORDS.iter().any(|keyword| text.eq_ignore_ascii_case(keyword));
@@ -73,10 +71,8 @@ fn literal(text: &str, column: usize) -> Option<String> {
 
 impl From<&serde_json::Value> for Node {
     fn from(json: &serde_json::Value) -> Self {
-        let scalar = |text: &str, is_plain| Self {
-            span: 0..0,
-            value: Value::Scalar(Rc::new(Scalar { text: text.to_owned().into(), is_plain, tag: None })),
-        };
+        let scalar =
+            |text: &str, is_plain| Self { span: 0..0, value: Value::Scalar(Scalar::new(text.into(), None, is_plain)) };
         let value = match json {
             serde_json::Value::String(text) => return scalar(text, false),
             serde_json::Value::Array(items) => Value::List(items.iter().map(Self::from).collect(), Style::Block),

@@ -41,7 +41,8 @@ async fn serve(responses: Vec<String>) -> String {
 /// Logs in once for each response. Returns the minutes until the next read, and until the next login.
 async fn waits_after(responses: Vec<String>) -> [u64; 2] {
     let jwt = tempfile::NamedTempFile::new().unwrap();
-    let arguments = ["watch", "--vault-role", "watcher", "--vault-jwt-file", jwt.path().to_str().unwrap()];
+    let arguments =
+        ["watch", "--listen=:0", "--vault-role", "watcher", "--vault-jwt-file", jwt.path().to_str().unwrap()];
     let flags = CommandLine::parse_from(arguments).flags;
 
     let logins = responses.len();

@@ -233,7 +233,7 @@ async fn unreadable_capabilities_are_found() {
     })
     .await;
     let found = bad(&run_inspection(&fake, &["known"]).await);
-    assert!(matches!(&found[..], [(Level::Warning, text)] if text.contains("policy \"default\"")), "{found:?}");
+    assert!(matches!(&found[..], [(Level::Unknown, text)] if text.contains("policy \"default\"")), "{found:?}");
 }
 
 #[tokio::test]

@@ -73,5 +73,5 @@ fn a_policy_that_was_asked_for_is_an_error() {
     finds(&asked(tried(changed(OURS), refused())), &[(Ok, OURS), (Ok, "validating")]);
     finds(&asked(tried(unchanged(), unchanged())), &[(Error, "no mutating policy"), (Ok, "no validating")]);
     let dry_runs = DryRuns::NotAllowed("shop".to_owned());
-    finds(&asked(Policies { dry_runs, ..tried(unchanged(), unchanged()) }), &[(Error, "may not create pods")]);
+    finds(&asked(Policies { dry_runs, ..tried(unchanged(), unchanged()) }), &[(Level::Unknown, "may not create pods")]);
 }
