@@ -7,7 +7,7 @@ use testbed::fake_pods::FakePod;
 use testbed::poll_until;
 
 use crate::helpers::bindings::Files;
-use crate::helpers::commands::{Checked, explained};
+use crate::helpers::commands::{Checked, explained, found};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::fault_proxy::{Fault, FaultProxy};
 use crate::helpers::pods::{Pod, annotations, custom_pod, init_running, namespace};
@@ -21,6 +21,7 @@ testbed::cases! {
     Shared: approle_names_ignore_case,
     Shared: a_namespace_grants_and_withdraws_its_approles,
     Shared: a_mirror_pod_gets_no_secret_id,
+    Shared: check_reports_a_refused_mirror_pod,
     Shared: check_lists_running_pods_without_a_binding,
 }
 
@@ -173,6 +174,22 @@ async fn a_mirror_pod_gets_no_secret_id(suite: &Suite) -> Result<()> {
     ensure!(note.contains(&format!("a mirror pod in the namespace {namespace}")), "{note}");
     ensure!(receiver.pushes().is_empty() && suite.secret_ids(&role).await?.is_empty());
     Ok(())
+}
+
+async fn check_reports_a_refused_mirror_pod(suite: &Suite) -> Result<()> {
+    let namespace = namespace(suite, "mirror-checked").await?;
+    let mut annotations = annotations(&suite.approle("mirror-checked").await?, "init");
+    annotations["kubernetes.io/config.mirror"] = json!("0123456789abcdef0123456789abcdef");
+    let change = json!({"/metadata/annotations": annotations});
+    custom_pod(suite, &namespace, "mirror", &change, &init_running(suite.address(), 0)).await?;
+
+    let checked = Checked::watching(suite, &namespace).await?;
+    let accepted = checked.run().await?;
+    ensure!(accepted.code == Some(0) && !accepted.text.contains("gets no token"), "{}", accepted.text);
+
+    let config = std::fs::read_to_string(&checked.config)?;
+    std::fs::write(&checked.config, config.replace("acceptRisks: any-pod-gets-any-approle\n", ""))?;
+    found(&checked.run().await?, 0, "warning", &[&format!("{namespace}/mirror"), "which any node can create"])
 }
 
 async fn check_lists_running_pods_without_a_binding(suite: &Suite) -> Result<()> {

@@ -74,7 +74,7 @@ async fn check_names_each_missing_right_and_its_consequence(suite: &Suite) -> Re
     let printed = wide.run().await?;
     let errors = printed.findings("error")?.join("\n");
     ensure!(errors.contains("list pods in all namespaces") && errors.contains("ClusterRole"), "{errors}");
-    ensure!(printed.findings("warning")?.join("\n").contains("that pods request are unknown"), "{}", printed.text);
+    ensure!(printed.findings("unknown")?.join("\n").contains("that pods request are unknown"), "{}", printed.text);
     Ok(())
 }
 

@@ -126,7 +126,7 @@ async fn check_names_nodes_too_old_for_variables(suite: &Suite) -> Result<()> {
 
     let mut check = program()?;
     check.args(["check", "--injection", "-o", "json"]).env("KUBECONFIG", watcher_kubeconfig(suite, &namespace).await?);
-    Printed::of(check.output().await?)?.says(1, &["the kubelets were not checked", "forbidden"])
+    Printed::of(check.output().await?)?.says(3, &["the kubelets were not checked", "forbidden"])
 }
 
 async fn check_and_explain_name_pods_without_the_policy(suite: &Suite) -> Result<()> {

@@ -123,8 +123,8 @@ async fn check_explains_each_api_server_error(suite: &Suite) -> Result<()> {
 
         let printed = checked.run().await?;
         found(&printed, 1, "error", &words)?;
-        // The consequence is a warning, not a second error.
-        found(&printed, 1, "warning", &["the AppRoles that pods request are unknown"])?;
+        // The consequence is no second error.
+        found(&printed, 1, "unknown", &["the AppRoles that pods request are unknown"])?;
         ensure!(printed.findings("error")?.len() == 1, "{}", printed.text);
     }
 
@@ -142,7 +142,7 @@ async fn check_and_explain_name_an_undecodable_pod(suite: &Suite) -> Result<()> 
     found(&checked.run().await?, 0, "warning", &["cannot be decoded are not served", &name, "explain pod shows why"])?;
 
     let controller = Controller::start_with(suite, &namespace, proxy.settings()).await?;
-    explained(&controller, &name, "unreadable", 1, &["cannot be decoded", "boolean"]).await
+    explained(&controller, &name, "unreadable", 3, &["cannot be decoded", "boolean"]).await
 }
 
 async fn explain_reports_a_revoked_right(suite: &Suite) -> Result<()> {
@@ -153,5 +153,5 @@ async fn explain_reports_a_revoked_right(suite: &Suite) -> Result<()> {
     let name = format!("{namespace}/{}", pod.fake.name);
     explained(&controller, &name, "initContainerNotStarted", 0, &[]).await?;
     suite.bed.kubectl(&["delete", "rolebinding", "limited", "-n", &namespace]).await?;
-    explained(&controller, &name, "unreadable", 1, &["403", "needs list and watch on pods"]).await
+    explained(&controller, &name, "unreadable", 3, &["403", "needs list and watch on pods"]).await
 }

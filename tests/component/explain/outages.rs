@@ -65,7 +65,7 @@ async fn explain_reports_an_api_server_outage_and_recovers(suite: &Suite) -> Res
     let plane = suite.bed.control_plane();
     plane.kill_api_server().await;
 
-    let unreadable = explained(&controller, &before, "unreadable", 1, &["cannot be read"]).await;
+    let unreadable = explained(&controller, &before, "unreadable", 3, &["cannot be read"]).await;
     plane.start_api_server().await?;
     unreadable?;
 

@@ -134,11 +134,11 @@ pub(super) async fn check_and_explain_name_keep_without_calls(suite: &Suite) -> 
 
     let checked = Checked::watching(suite, &namespace).await?;
     let printed = checked.run_with(&["--all-pods"]).await?;
-    found(&printed, 0, "warning", &["keep sidecar cannot replace", &name, "calls.enabled=true"])?;
-    found(&printed, 0, "warning", &["\"deleted-role\"", &name, "does not exist"])?;
+    found(&printed, 1, "warning", &["keep sidecar cannot replace", &name, "calls.enabled=true"])?;
+    found(&printed, 1, "error", &["\"deleted-role\"", &name, "does not exist"])?;
     checked.add_section("calls: {address: ':45680'}\n")?;
 
     let printed = checked.run_with(&["--all-pods"]).await?;
-    ensure!(printed.code == Some(0) && !printed.text.contains("keep sidecar"), "{}", printed.text);
+    ensure!(printed.findings("error")?.len() == 1 && !printed.text.contains("keep sidecar"), "{}", printed.text);
     Ok(())
 }

@@ -66,7 +66,7 @@ fn check(snapshot: &Snapshot, flags: &Flags) -> Result<Report, InputError> {
         lists_references: true,
     };
     let mut report = Check::start(&objects, &options)?.finish()?;
-    report.findings.revise(severity_in_cluster);
+    report.findings.revise(|finding| severity_in_cluster(finding, flags));
 
     let with_references: BTreeSet<&ObjectName> = report.references.iter().flatten().map(|row| &row.workload).collect();
     for object in &objects {
@@ -89,14 +89,14 @@ fn is_only_for_bank_vaults(object: &Object<'_>) -> bool {
     workload::pods(object).iter().any(|pod| has_bank_vaults_annotation(pod.node) && !pod.is_for_us())
 }
 
-fn severity_in_cluster(finding: &Finding) -> Option<Severity> {
+fn severity_in_cluster(finding: &Finding, flags: &Flags) -> Option<Severity> {
     match finding.code {
         // An object that is not there has no reference, and a cluster has many hashes of real passwords.
         "unseen-object" | "unexplained-hash" => None,
         // A hook or Flux may read it, and neither has a pod now.
         "unread-object" => Some(Severity::Advice),
-        // The value exists, and decides whether the next pod starts.
-        "no-encoding" | "wrong-encoding" => Some(Severity::UncheckedReference),
+        // The value exists, and decides whether the next pod starts. A list of references does not depend on it.
+        "no-encoding" | "wrong-encoding" if !flags.references => Some(Severity::UncheckedReference),
         _ => Some(finding.severity),
     }
 }
