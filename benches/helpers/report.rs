@@ -15,7 +15,7 @@ pub(crate) enum Target {
     None,
 }
 
-/// The rows of the table, in order.
+/// The rows of the table, in order. A name that ends with `_` stands for all that begin with it.
 const NAMES: &[&str] = &[
     "delivery_p50_ms",
     "delivery_p99_ms",
@@ -54,6 +54,12 @@ const NAMES: &[&str] = &[
     "lint_5_mib_ms",
     "lint_5_mib_peak_mib",
     "lint_50_to_5_ratio",
+    "lint_one_manifest_ms",
+    "lint_refusal_",
+    "lint_cluster_",
+    "check_all_pods_",
+    "secrets_release_",
+    "env_from_",
     "failover_kill_p50_ms",
     "failover_kill_max_ms",
     "failover_term_max_ms",
@@ -91,7 +97,7 @@ const NAMES: &[&str] = &[
 ];
 
 struct Row {
-    name: &'static str,
+    name: String,
     value: f64,
     unit: &'static str,
     target: Target,
@@ -123,7 +129,7 @@ impl Row {
         };
 
         [
-            self.name.to_owned(),
+            self.name.clone(),
             round(self.value).to_string(),
             self.unit.to_owned(),
             target,
@@ -143,16 +149,9 @@ impl Report {
     }
 
     /// Adds a row.
-    pub(crate) fn row(
-        &mut self,
-        name: &'static str,
-        value: f64,
-        unit: &'static str,
-        target: Target,
-        reference: &'static str,
-    ) {
+    pub(crate) fn row(&mut self, name: &str, value: f64, unit: &'static str, target: Target, reference: &'static str) {
         self.say(&format!("{name} = {} {unit}", round(value)));
-        self.rows.push(Row { name, value, unit, target, reference });
+        self.rows.push(Row { name: name.to_owned(), value, unit, target, reference });
     }
 
     /// Adds a note under the table.
@@ -169,7 +168,8 @@ impl Report {
 
     /// Prints the table and writes it to a file.
     pub(crate) fn finish(mut self) -> Result<()> {
-        self.rows.sort_by_key(|row| NAMES.iter().position(|name| *name == row.name));
+        let names = |name: &str, row: &Row| name == row.name || (name.ends_with('_') && row.name.starts_with(name));
+        self.rows.sort_by_key(|row| NAMES.iter().position(|name| names(name, row)));
         self.print();
 
         let rows: Vec<_> = self

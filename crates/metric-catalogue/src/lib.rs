@@ -172,7 +172,6 @@ impl Registrar {
     }
 
     /// Registers a collector that describes itself, such as that of the process.
-    #[cfg(target_os = "linux")]
     pub fn external(&mut self, collector: impl Collector + 'static) -> prometheus::Result<()> {
         self.described.extend(collector.collect().iter().map(|family| Description {
             section: self.section,

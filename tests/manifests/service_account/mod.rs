@@ -123,13 +123,13 @@ async fn tutorial(bed: &Testbed) -> Result<()> {
         })
         .await?;
 
-        exports_all_keys(bed, shell).await
+        exports_all_keys(bed).await
     })
     .await
 }
 
 /// Both ways to get each key of a secret as a variable.
-async fn exports_all_keys(bed: &Testbed, shell: &Shell) -> Result<()> {
+async fn exports_all_keys(bed: &Testbed) -> Result<()> {
     let mut sourced = pod("internal-app", "internal-app", "");
     let files = "env=internal/database/config format=export";
     ensure!(block(MIGRATION, "export")?.contains(files), "the page has another line");

@@ -36,14 +36,16 @@ impl Inspector<'_> {
     pub(super) async fn check_role(&self, role: &RoleName, pods: &[String], granted: &Capabilities) -> Finding {
         let path = secret_id_path(self.mount(), role).plain().to_owned();
         let may_ask = grants(granted, &path, "update");
-        let mut existence = self.existence(role, granted).await;
-        if may_ask && existence != Existence::Missing {
-            existence = match self.try_request(role).await {
-                Ok(response) if response.status == 403 => return self.denied(role, &path),
-                Ok(response) => existence_from(&response),
-                Err(error) => Existence::Failed(error),
-            };
-        }
+        let tried = if may_ask { Some(self.try_request(role).await) } else { None };
+        let existence = match tried {
+            Some(Ok(response)) if response.status == 403 => match self.existence(role, granted).await {
+                Existence::Missing => Existence::Missing,
+                _ => return self.denied(role, &path),
+            },
+            Some(Ok(response)) => existence_from(&response),
+            Some(Err(error)) => Existence::Failed(error),
+            None => self.existence(role, granted).await,
+        };
 
         let rules = self.policy_rules(role);
         let finding = check::vault::role(role, &named(pods), may_ask, &existence, (&path, &rules));

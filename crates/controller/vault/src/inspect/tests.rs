@@ -19,6 +19,7 @@ fn healthy(seen: &ReceivedRequest, granted: &[&str]) -> Reply {
             errors(404, "failed to find accessor entry for secret_id_accessor: \"x\"")
         }
         path if path.ends_with("/destroy") => errors(500, "role \"unknown\" does not exist"),
+        path if path.ends_with("/unknown/secret-id") => errors(404, "role \"unknown\" does not exist"),
         // Vault's response to invalid metadata if the policy allows the request.
         path if path.ends_with("/secret-id") && seen.body == r#"{"metadata":"{"}"# => {
             errors(400, "failed to parse metadata")

@@ -1,5 +1,6 @@
 //! The API paths of an AppRole, and the token's capabilities on them.
 
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 
 use crate::auth::token::Token;
@@ -12,6 +13,9 @@ use domain::vault_error::VaultError;
 
 /// Paths in one request.
 const PATHS_AT_ONCE: usize = 60;
+
+/// Vault checks the token again for each path, so thousands of paths take seconds.
+const REQUESTS_AT_ONCE: usize = 4;
 
 #[derive(Serialize)]
 struct Paths<'a> {
@@ -49,11 +53,15 @@ pub(crate) fn mount_advice(mount: &str) -> Option<String> {
 
 /// The capabilities of `token` on each path.
 pub(crate) async fn capabilities(client: &Client, token: &Token, paths: &[String]) -> Result<Capabilities, VaultError> {
+    let ask = async |paths| {
+        let request = Request::post(ApiPath::default().then("sys/capabilities-self"), &Paths { paths });
+        let response: CapabilitiesResponse = client.send(&request.with_token(token)).await?.read()?;
+        Ok::<_, VaultError>((paths, response))
+    };
+    let mut responses = stream::iter(Vec::from_iter(paths.chunks(PATHS_AT_ONCE).map(&ask))).buffered(REQUESTS_AT_ONCE);
+
     let mut all = Capabilities::new();
-    for paths in paths.chunks(PATHS_AT_ONCE) {
-        let path = ApiPath::default().then("sys/capabilities-self");
-        let request = Request::post(path, &Paths { paths }).with_token(token);
-        let response: CapabilitiesResponse = client.send(&request).await?.read()?;
+    while let Some((paths, response)) = responses.try_next().await? {
         // For a single path, some versions of Vault return only this key.
         if let ([only], Some(granted)) = (paths, response.data.get("capabilities")) {
             all.insert(only.clone(), granted.clone());
