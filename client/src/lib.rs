@@ -65,7 +65,8 @@ fn completion(shell: clap_complete::Shell) -> String {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), NAME, &mut script);
 
-    String::from_utf8_lossy(&script).into_owned()
+    // For bash, clap_complete writes the hyphen of our name in two ways, and its script then finds no command.
+    String::from_utf8_lossy(&script).replace("kubernetes__subcmd__vault", "kubernetes__vault")
 }
 
 fn write_manifests(flags: &manifests::Flags) -> u8 {
@@ -94,5 +95,19 @@ fn watch(flags: &watcher::Flags, cli: &Cli) -> u8 {
         Ok(Ok(())) => EXIT_OK,
         Ok(Err(error)) => fail(&with_causes(&error), error.exit_code()),
         Err(error) => fail(&format!("cannot start: {error}"), EXIT_FAILURE),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn bash_completes_the_options_of_a_command() {
+        let words = "COMP_WORDS=(kubernetes-vault lint --cl) COMP_CWORD=2";
+        let call = r#"_kubernetes__vault kubernetes-vault --cl lint; echo "${COMPREPLY[@]}""#;
+        let script = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&script, format!("{}\n{words}\n{call}", super::completion(clap_complete::Shell::Bash))).unwrap();
+
+        let output = std::process::Command::new("bash").arg(script.path()).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), "--cluster\n", "{output:?}");
     }
 }

@@ -40,10 +40,6 @@ impl AllKeys {
         Self { source, except: except.iter().map(|key| encode(key).to_string()).collect() }
     }
 
-    pub fn leave_out(&mut self, key: &str) {
-        self.except.push(encode(key).to_string());
-    }
-
     pub fn wants(&self, key: &str) -> bool {
         !self.except.contains(&encode(key).to_string())
     }

@@ -104,7 +104,12 @@ impl Description {
     }
 
     pub fn objects(&self) -> BTreeSet<&str> {
-        let mut objects: BTreeSet<&str> = self.volume_sources.iter().map(|source| source.object.as_str()).collect();
+        self.objects_except_in(&BTreeSet::new())
+    }
+
+    pub fn objects_except_in(&self, volumes: &BTreeSet<&str>) -> BTreeSet<&str> {
+        let sources = self.volume_sources.iter().filter(|source| !volumes.contains(source.volume.as_str()));
+        let mut objects: BTreeSet<&str> = sources.map(|source| source.object.as_str()).collect();
         for container in &self.containers {
             objects.extend(container.env_from.iter().map(|source| source.object.as_str()));
             objects.extend(container.keys().map(|key| key.object.as_str()));

@@ -27,6 +27,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod times;
+mod variables;
 mod vault;
 mod verdict;
 mod volume;

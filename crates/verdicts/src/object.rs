@@ -84,7 +84,7 @@ pub(crate) struct ValueFrom {
     pub(crate) file_key_ref: Option<FileKey>,
     field_ref: Option<Field>,
     config_map_key_ref: Option<serde_json::Value>,
-    secret_key_ref: Option<serde_json::Value>,
+    pub(crate) secret_key_ref: Option<serde_json::Value>,
 }
 
 #[derive(Default, PartialEq, Deserialize)]

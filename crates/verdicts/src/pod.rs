@@ -14,6 +14,7 @@ use crate::hand_written::{HandWritten, OtherInit};
 use crate::object::{ContainerSpec, ContainerStatus, PodObject, StateDetails};
 use crate::selection::Selection;
 use crate::times::Times;
+use crate::variables::Variables;
 use crate::verdict::{Advice, State, Verdict};
 use crate::warnings;
 use crate::workloads::Name;
@@ -45,8 +46,9 @@ pub struct Pod {
     pub(crate) unresolved: Vec<Verdict>,
     /// The wrong values with which the pod has started, as its init containers report them.
     pub warnings: Vec<Verdict>,
-    /// The secrets of `vault-all-keys`, without the keys for which a container has a variable of its own.
+    /// The secrets of `vault-all-keys`.
     pub(crate) all_keys: Result<Vec<AllKeys>, InvalidLine>,
+    pub(crate) variables: Variables,
     pub(crate) declared: Declared,
     pub(crate) hand_written: HandWritten,
     /// The init container has published this. It is empty if it has not.
@@ -138,7 +140,8 @@ impl Pod {
             has_restarted,
             unresolved,
             warnings: init.map(|init| warnings::of(object, init)).unwrap_or_default(),
-            all_keys: wanted_keys(object, &view),
+            variables: Variables::of(object, &view),
+            all_keys: wanted_keys(&view),
             declared,
             hand_written,
             at_start,
@@ -284,17 +287,11 @@ fn setting(view: &PodView<'_>, name: &str) -> Option<String> {
     Some(view.text_of(init, name).unwrap_or_default().to_owned())
 }
 
-fn wanted_keys(pod: &PodObject, view: &PodView<'_>) -> Result<Vec<AllKeys>, InvalidLine> {
+fn wanted_keys(view: &PodView<'_>) -> Result<Vec<AllKeys>, InvalidLine> {
     let mut all = all_keys::parse(view.option(all_keys::NAME))?;
 
     for wanted in &mut all {
         wanted.source.expand_store(setting(view, references::STORE_VARIABLE).as_deref()).map_err(|_| InvalidLine)?;
-
-        // Such a variable overrides that of `envFrom`, so the pod does not read the key.
-        let variables = pod.spec.containers.iter().flat_map(|container| &container.env);
-        variables
-            .filter(|variable| variable.value_from.is_none())
-            .for_each(|variable| wanted.leave_out(&variable.name));
     }
 
     Ok(all)

@@ -266,7 +266,7 @@ impl Advice {
                 "Correct the clock of the proxy or ingress through which the pods reach Vault, or that of their nodes. Then restart the pods."
             }
             Self::SubkeysRule => {
-                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH. MOUNT/metadata/PATH is enough for the versions. Vault also answers 403 if the mount was moved or disabled, and a new pod would then not start."
+                "Check the path, and that your token is valid. It needs the permission read on MOUNT/subkeys/PATH. MOUNT/metadata/PATH shows the versions, but not the keys. Vault also answers 403 if the mount was moved or disabled, and a new pod would then not start."
             }
             Self::StaticRoleRule => {
                 "Your token needs the permission read on MOUNT/static-roles/NAME, which has no password. Or state when the role was rotated, with --changed-at TIME."

@@ -100,8 +100,8 @@ pub(crate) fn read_and_lint(
     let start = Location::in_file(&inputs[0].name, 1);
     let is_empty = report.findings.objects == 0;
     // Helm also renders a chart that has no manifests.
-    if is_empty && !flags.is_post_renderer {
-        report.findings.add(start.clone(), message::empty_input());
+    for input in inputs.iter().filter(|input| !flags.is_post_renderer && (is_empty || input.text.trim().is_empty())) {
+        report.findings.add(Location::in_file(&input.name, 1), message::empty_input());
     }
 
     let is_from_chart = report.is_from_chart || flags.is_post_renderer && !is_empty;

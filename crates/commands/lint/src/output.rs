@@ -19,6 +19,7 @@ pub(crate) struct Output {
 
 impl Output {
     pub(crate) fn of_error(flags: &Flags, error: &str, code: u8) -> Self {
+        let code = if flags.strict && code == EXIT_UNKNOWN { EXIT_FAILURE } else { code };
         if flags.output == Format::Text {
             return Self { out: Zeroizing::default(), err: format!("{error}\n"), code };
         }

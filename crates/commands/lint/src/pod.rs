@@ -1,6 +1,7 @@
 //! A pod, or a pod template.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use references::description::{Container, Description, EnvFrom, Item, Key, Variable, VolumeMount, VolumeSource};
 
@@ -15,7 +16,7 @@ pub(crate) const LOGINS: [&str; 2] = ["approle", "role"];
 pub(crate) const CONTAINER_LISTS: [&str; 2] = ["initContainers", "containers"];
 
 /// The annotations that name our init container in a pod that already has it.
-const MARKERS: [&str; 2] = ["init-container", "login-container"];
+pub(crate) const MARKERS: [&str; 2] = ["init-container", "login-container"];
 
 #[derive(Clone)]
 pub(crate) struct Pod<'a> {
@@ -177,6 +178,15 @@ impl<'a> Pod<'a> {
         }
 
         description
+    }
+
+    /// Leaves out the objects that only our own containers mount, such as the controller's CA.
+    pub(crate) fn objects_of_application<'d>(&self, description: &'d Description) -> BTreeSet<&'d str> {
+        let mounts = self.init_container.into_iter().flat_map(|ours| ours.items_at(&["volumeMounts"]));
+        let mut only_ours: BTreeSet<&str> = mounts.filter_map(|mount| mount.text_at(&["name"])).collect();
+        description.mounts.iter().for_each(|mount| _ = only_ours.remove(mount.volume.as_str()));
+
+        description.objects_except_in(&only_ours)
     }
 
     pub(crate) fn projections(&self) -> Vec<Projection<'a>> {

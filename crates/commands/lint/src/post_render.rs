@@ -30,6 +30,7 @@ const HELM_ERROR_BYTES: usize = 300;
 /// We parse the options here, so that Helm shows their errors too.
 #[derive(Parser)]
 #[command(name = "kubernetes-vault lint", args_override_self = true)]
+#[command(about = "The options of the post-renderer", long_about = None)]
 struct Arguments {
     #[arg(short, long)]
     namespace: Option<String>,

@@ -130,6 +130,7 @@ fn pod_lines(name: &str, wanted: &AllKeys, keys: &[String]) -> String {
         "\
 # Add these lines to the pod template, which also needs our label.
 # Or add only envFrom, and let `kubernetes-vault lint --fix` add the rest.
+# A key that is null stops the pod, and only its value shows that. Leave it out with --except KEY.
 metadata:
   annotations:
     {PREFIX}resolve: secret/{name}

@@ -54,7 +54,14 @@ impl Report {
         let all: usize = self.workloads.iter().map(|row| row.pods).sum();
         let done: usize = self.workloads.iter().map(|row| row.pods - waiting_pods(row, flags)).sum();
 
-        let mut line = format!("{done} of {all} pods are {}.", if flags.prove { "proven" } else { "current" });
+        let has_doubt = self.workloads.iter().any(|row| row.state == State::Unproven);
+        let state = match (flags.prove, has_doubt) {
+            (true, _) => "proven",
+            (false, true) => "current or unproven",
+            (false, false) => "current",
+        };
+
+        let mut line = format!("{done} of {all} pods are {state}.");
         let waiting = self.workloads.iter().filter(|row| !is_done(&row.secrets[0].verdict, flags));
         if let Some(row) = waiting.max_by_key(|row| row.state) {
             line += &format!(" {} is {}: {}.", name(row), row.state, row.secrets[0].verdict.detail);

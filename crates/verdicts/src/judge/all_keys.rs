@@ -37,7 +37,8 @@ impl SourceInPod<'_> {
 
         let in_objects = secret.keys.iter().map(String::as_str);
         let read: BTreeSet<&str> = self.references().flat_map(Line::needed_keys).chain(in_objects).collect();
-        let mut lacking = keys.keys().filter(|key| !read.contains(key.as_str()) && wanted.wants(key));
+        let is_unread = |key: &&String| !read.contains(key.as_str()) && wanted.wants(key);
+        let mut lacking = keys.keys().filter(is_unread).filter(|key| !self.pod.variables.replace(key, &read));
 
         let mut detail = format!("the pod lacks the key {} of version {}", encode(lacking.next()?), version.number);
         if let more @ 1.. = lacking.count() {

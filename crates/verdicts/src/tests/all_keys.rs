@@ -27,10 +27,33 @@ fn key_that_the_pod_lacks_is_reported() {
         let verdict = verdict(&wanting(lines), "", with_keys(version, keys()));
         assert_eq!((verdict.state, verdict.detail.as_str()), expected);
     }
+}
 
-    let mut overriding = wanting("secret/db except=new%20key");
-    push(&mut overriding["spec"]["containers"][0]["env"], json!({"name": "PORT", "value": "80"}));
-    assert_eq!(verdict(&overriding, "", with_keys(1, keys())).state, Current);
+#[test]
+fn key_is_not_lacking_if_each_of_its_readers_replaces_it() {
+    let of = |secret, name, key| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}});
+    let reader = |other: &Value| json!({"name": "reader", "env": [of("db", "DB_user", "user"), other]});
+    let literal = json!({"name": "DB_PORT", "value": "80"});
+    let field = json!({"name": "DB_PORT", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}});
+    let unrelated = json!({"name": "OTHER", "value": "80"});
+
+    for (list, containers, expected) in [
+        ("containers", vec![reader(&literal)], Current),
+        ("containers", vec![reader(&field)], Current),
+        ("containers", vec![reader(&of("common", "DB_PORT", "PORT"))], Current),
+        ("initContainers", vec![reader(&literal)], Current),
+        ("containers", vec![reader(&of("db", "DB_PORT", "PORT"))], Outdated),
+        ("containers", vec![reader(&literal), reader(&unrelated)], Outdated),
+        ("containers", vec![reader(&unrelated), json!({"name": "proxy", "env": [literal]})], Outdated),
+    ] {
+        let mut pod = wanting("secret/db");
+        for container in &containers {
+            push(&mut pod["spec"][list], container.clone());
+        }
+
+        let keys = json!({"k": null, "user": null, "PORT": null});
+        assert_eq!(verdict(&pod, "", with_keys(1, Some(keys))).state, expected, "{containers:?}");
+    }
 }
 
 #[test]

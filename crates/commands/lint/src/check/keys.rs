@@ -77,8 +77,11 @@ impl<'a> Entry<'a> {
 
     /// Whether this key, or any key, has a reference, and the object is not reported as unread.
     pub(super) fn hides_reference(&self, key: Option<&str>) -> bool {
-        let has_reference = key.map_or(!self.references.is_empty(), |key| self.references.contains_key(key));
-        has_reference && (self.is_read.get() || self.is_existing)
+        self.has_reference(key) && (self.is_read.get() || self.is_existing)
+    }
+
+    pub(super) fn has_reference(&self, key: Option<&str>) -> bool {
+        key.map_or(!self.references.is_empty(), |key| self.references.contains_key(key))
     }
 
     pub(super) fn found(&self) -> impl Iterator<Item = &Found> {

@@ -73,6 +73,10 @@ pub(super) fn check(objects: &[Object<'_>], findings: &mut Findings) {
             continue;
         }
         for entry in entries(object.node) {
+            // `env-from` has written it, and a template may have several such lines.
+            if object.kind == "Secret" && entry.key.strip_prefix(PREFIX) == Some(all_keys::NAME) {
+                continue;
+            }
             if entry.key.starts_with(DOMAIN) && !in_templates.contains(&(entry.key, entry.value.text())) {
                 findings.add(entry.location(object), message::on_other_kind(object.kind));
             }
@@ -174,9 +178,7 @@ fn entries(holder: &Node) -> Vec<Entry<'_>> {
         for (key, value) in holder.at(&["metadata", field]).into_iter().flat_map(Node::entries) {
             // A chart's `commonAnnotations` give the mark to each object.
             let is_mark = !is_label && key.strip_prefix(PREFIX) == Some(MARK.0);
-            let is_of_secret =
-                holder.text_at(&["kind"]) == Some("Secret") && key.strip_prefix(PREFIX) == Some(all_keys::NAME);
-            if (key.starts_with(DOMAIN) || key.starts_with("vault-")) && !is_mark && !is_of_secret {
+            if (key.starts_with(DOMAIN) || key.starts_with("vault-")) && !is_mark {
                 all.push(Entry { is_label, key, value });
             }
         }

@@ -45,8 +45,12 @@ pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &m
         let namespace = node.text_at(&["namespace"]).or(object.namespace);
         for kind in named_kinds(field, node) {
             let entries = keys.find(namespace, &format!("{kind}/{name}"));
-            for entry in entries.iter().filter(|entry| entry.hides_reference(node.text_at(&["key"]))) {
-                report(&entry.data.name, needs_value(object, entry));
+            let key = node.text_at(&["key"]);
+            for entry in entries.iter().filter(|entry| entry.has_reference(key)) {
+                let is_certain = needs_value(object, entry);
+                if is_certain || entry.hides_reference(key) {
+                    report(&entry.data.name, is_certain);
+                }
             }
         }
 
@@ -57,7 +61,7 @@ pub(super) fn check_fields<'a>(object: &Object<'a>, keys: &Keys<'a>, results: &m
 /// Whether the object's controller needs the value of a key with a reference.
 fn needs_value(reader: &Object<'_>, entry: &Entry<'_>) -> bool {
     let terminates_tls = matches!(reader.group, "networking.k8s.io" | "gateway.networking.k8s.io");
-    let has_key_pair = ["tls.crt", "tls.key"].into_iter().any(|key| entry.hides_reference(Some(key)));
+    let has_key_pair = ["tls.crt", "tls.key"].into_iter().any(|key| entry.has_reference(Some(key)));
 
     terminates_tls && has_key_pair || entry.object.is_pull_secret()
 }

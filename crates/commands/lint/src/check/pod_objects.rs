@@ -137,7 +137,7 @@ impl<'a> PodCheck<'a, '_> {
     /// In a labelled pod, the init container checks the objects that lint cannot see.
     fn note_missing(&mut self, keys: &Keys<'a>, description: &Description, named: &BTreeSet<&str>) {
         let (missing, names) = if !self.pod.has_label() && !self.pod.ignores_references() {
-            (&mut self.results.unseen, &description.objects())
+            (&mut self.results.unseen, &self.pod.objects_of_application(description))
         } else if self.results.listing.is_some() {
             (&mut self.results.unlisted, &(named & &description.objects()))
         } else {

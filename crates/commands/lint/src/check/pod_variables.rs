@@ -22,6 +22,10 @@ use crate::pod::{Origin, Pod, PodContainer};
 use crate::search::{Found, Reference, pod_variable, search};
 use crate::yaml::{Node, Value};
 
+/// By audience, as in the chart's `policies/tokens.yaml`.
+const TOKEN_SECONDS_MAX: [(&str, u64); 2] =
+    [("kubernetes-vault-applications", 5 * 86_400), ("kubernetes-vault-login", 86_400)];
+
 pub(super) struct PodCheck<'a, 'r> {
     pub(super) object: &'a Object<'a>,
     pub(super) pod: Pod<'a>,
@@ -92,6 +96,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         }
 
         self.check_lease();
+        self.check_tokens();
 
         self.check_objects(keys);
         self.check_expansions();
@@ -183,6 +188,21 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
         if is_template && keeps_running && pod.has_label() && !has_decided && !is_on_purpose {
             self.results.findings.add(pod.location(self.object), message::lease_ends(source));
+        }
+    }
+
+    fn check_tokens(&mut self) {
+        let volumes = self.pod.node.items_at(&["spec", "volumes"]).iter();
+        let sources = volumes.flat_map(|volume| volume.items_at(&["projected", "sources"]));
+
+        for token in sources.filter_map(|source| source.at(&["serviceAccountToken"])) {
+            let seconds: u64 = token.text_at(&["expirationSeconds"]).and_then(|text| text.parse().ok()).unwrap_or(0);
+            let limit = TOKEN_SECONDS_MAX.iter().find(|(audience, _)| token.text_at(&["audience"]) == Some(audience));
+
+            if let Some(&(audience, max)) = limit.filter(|(_, max)| seconds > *max) {
+                let location = Location::new(self.object, token, "serviceAccountToken", 1);
+                self.results.findings.add(location, message::long_token(audience, max));
+            }
         }
     }
 

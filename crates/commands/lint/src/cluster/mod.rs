@@ -1,6 +1,9 @@
 //! `--cluster`: checks what would start again in a cluster, one namespace at a time, and adds what its pods report.
 
+mod as_written;
 mod snapshot;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 

@@ -2,23 +2,30 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use api_clients::cluster::{Cluster, NOT_FINISHED, Resource};
 use api_clients::error::Error;
 use futures::future::{join_all, try_join_all};
 use serde::Deserialize;
+use serde_json::Value;
 use verdicts::{Pod, PodObject, Verdict};
 use zeroize::Zeroizing;
 
+use super::as_written::as_written;
 use crate::error::{INPUT_BYTES_MAX, InputError};
 use crate::object::ObjectName;
+use crate::pod::CONTAINER_LISTS;
 use crate::yaml::Input;
+
+/// An object as JSON.
+type Item = Zeroizing<String>;
 
 const fn all(api_version: &'static str, kind: &'static str, plural: &'static str) -> Resource {
     Resource { api_version, kind, plural, fields: "" }
 }
 
-const BUILT_IN: [Resource; 12] = [
+pub(super) const BUILT_IN: [Resource; 12] = [
     all("apps/v1", "DaemonSet", "daemonsets"),
     all("apps/v1", "Deployment", "deployments"),
     all("apps/v1", "ReplicaSet", "replicasets"),
@@ -51,8 +58,8 @@ pub(super) struct Snapshot {
     pub(super) reports: BTreeSet<(ObjectName, Verdict)>,
     pub(super) errors: Vec<Error>,
     with_pods: BTreeSet<ObjectName>,
-    /// The operators' objects of which one pod is in the inputs.
-    owners: BTreeSet<(String, String)>,
+    /// Of the equal pods of an operator's object, only the first is in the inputs.
+    operators_pods: BTreeSet<(Owner, u64)>,
     bytes: usize,
 }
 
@@ -71,9 +78,10 @@ struct Metadata {
     owner_references: Vec<Owner>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 struct Owner {
+    api_version: String,
     kind: String,
     name: String,
     controller: bool,
@@ -92,6 +100,17 @@ struct Condition {
     status: String,
 }
 
+impl Owner {
+    /// Other projects have kinds with the names of the built-in ones.
+    fn is(&self, resource: &Resource) -> bool {
+        self.kind == resource.kind && group(&self.api_version) == group(resource.api_version)
+    }
+}
+
+fn group(api_version: &str) -> &str {
+    api_version.rsplit_once('/').map_or("", |(group, _)| group)
+}
+
 pub(super) async fn served_resources(cluster: &Cluster) -> Result<Vec<&'static Resource>, Error> {
     let is_served = try_join_all(CUSTOM.iter().map(|resource| cluster.serves(resource))).await?;
     let custom = CUSTOM.iter().zip(is_served).filter_map(|(resource, is_served)| is_served.then_some(resource));
@@ -108,9 +127,7 @@ impl Snapshot {
         let list = async |resource: &&Resource| {
             let mut items = Vec::new();
             let visit = |text: &str| {
-                if snapshot.borrow_mut().needs(resource, resources, text)? {
-                    items.push(Zeroizing::new(text.to_owned()));
-                }
+                items.extend(snapshot.borrow_mut().needed(resource, resources, text)?);
                 Ok(())
             };
 
@@ -133,8 +150,13 @@ impl Snapshot {
         self.with_pods.contains(workload)
     }
 
-    /// Whether lint must check this object. It also takes the report of a pod.
-    fn needs(&mut self, resource: &Resource, listed: &[&Resource], text: &str) -> Result<bool, String> {
+    /// Returns the object if lint must check it. It also takes the report of a pod.
+    pub(super) fn needed(
+        &mut self,
+        resource: &Resource,
+        listed: &[&Resource],
+        text: &str,
+    ) -> Result<Option<Item>, String> {
         // The parser's error may quote a value.
         let invalid = |_| format!("an item is not a {}", resource.kind);
         let head: Head = serde_json::from_str(text).map_err(invalid)?;
@@ -144,20 +166,28 @@ impl Snapshot {
 
         let has_ended = |one: &Condition| ["Complete", "Failed"].contains(&one.r#type.as_str()) && one.status == "True";
         if resource.kind == "Job" && head.status.conditions.iter().flatten().any(has_ended) {
-            return Ok(false);
+            return Ok(None);
         }
 
         // New pods come from the template of the owner.
         let owner = head.metadata.owner_references.into_iter().find(|owner| owner.controller);
-        if let Some(Owner { kind, name, .. }) = owner.filter(|_| !["Secret", "ConfigMap"].contains(&resource.kind)) {
-            let is_listed = listed.iter().any(|resource| resource.kind == kind);
-            if is_listed || resource.kind == "Pod" && !self.owners.insert((kind, name)) {
-                return Ok(false);
-            }
+        let is_listed = owner.as_ref().is_some_and(|owner| listed.iter().any(|resource| owner.is(resource)));
+        if is_listed && !["Secret", "ConfigMap"].contains(&resource.kind) {
+            return Ok(None);
         }
 
-        self.bytes += text.len();
-        if self.bytes > INPUT_BYTES_MAX { Err(InputError::TooLarge.to_string()) } else { Ok(true) }
+        let item = if resource.kind == "Pod" {
+            let pod = as_written(serde_json::from_str(text).map_err(invalid)?);
+            if owner.is_some_and(|owner| !self.operators_pods.insert((owner, digest(&pod)))) {
+                return Ok(None);
+            }
+            Item::new(pod.to_string())
+        } else {
+            Item::new(text.to_owned())
+        };
+
+        self.bytes += item.len();
+        if self.bytes > INPUT_BYTES_MAX { Err(InputError::TooLarge.to_string()) } else { Ok(Some(item)) }
     }
 
     fn add_report(&mut self, object: &PodObject) {
@@ -169,8 +199,21 @@ impl Snapshot {
     }
 }
 
+/// Covers the parts of a pod that can have or need a reference. Each replica has its own name and its own claims.
+fn digest(pod: &Value) -> u64 {
+    let ours = |field| {
+        let entries = pod["metadata"][field].as_object().into_iter().flatten();
+        Vec::from_iter(entries.filter(|(key, _)| key.contains("vault")))
+    };
+    let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    let volumes = Vec::from_iter(volumes.filter(|volume| volume["persistentVolumeClaim"].is_null()));
+    let containers = CONTAINER_LISTS.map(|list| &pod["spec"][list]);
+
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((ours("labels"), ours("annotations"), volumes, containers))
+}
+
 /// The items of a list do not name their kind.
-fn input(Resource { api_version, kind, .. }: &Resource, items: &[Zeroizing<String>]) -> Input {
+fn input(Resource { api_version, kind, .. }: &Resource, items: &[Item]) -> Input {
     let start = format!(r#"{{"apiVersion": "{api_version}", "kind": "{kind}List", "items": ["#);
     let mut parts = vec![start.as_str()];
 

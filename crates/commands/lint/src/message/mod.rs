@@ -102,7 +102,7 @@ fn unchecked(code: &'static str, cause: impl Into<String>, remedy: impl Into<Str
 }
 
 /// The remedy names the way out, because `--fix` stops.
-fn unchecked_reference(code: &'static str, cause: impl Into<String>, remedy: &str) -> Message {
+fn unchecked_reference(code: &'static str, cause: impl Into<String>, remedy: impl std::fmt::Display) -> Message {
     let remedy = format!("{remedy} If you have checked that it works, add --allow-unchecked KIND/NAME.");
 
     Message { severity: Severity::UncheckedReference, ..error(code, cause, remedy) }

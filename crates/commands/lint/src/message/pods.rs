@@ -113,7 +113,14 @@ pub(crate) fn path_conflict(container: &str) -> Message {
 
 pub(crate) fn unless_operator_adds(kind: &str, message: Message) -> Message {
     let cause = format!("{} The operator of {kind} may still add what the template lacks.", message.cause);
-    unchecked_reference("uncertain-pod", cause, &message.remedy)
+    unchecked_reference("uncertain-pod", cause, message.remedy)
+}
+
+pub(crate) fn long_token(audience: &str, seconds_max: u64) -> Message {
+    let cause =
+        format!("The API server refuses such a long token with the audience {audience}, so the pod cannot start.");
+
+    error("refused-pod", cause, format!("Set expirationSeconds to {seconds_max} or less."))
 }
 
 pub(crate) fn windows_pod() -> Message {

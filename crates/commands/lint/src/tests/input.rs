@@ -111,6 +111,13 @@ fn empty_input_is_unchecked_and_has_no_patches() {
 }
 
 #[test]
+fn empty_file_beside_another_is_unchecked() {
+    let empty = file("\n");
+
+    assert_eq!(codes_with(&["-", empty.path().to_str().unwrap()], "kind: A"), ["empty-input"]);
+}
+
+#[test]
 fn existing_objects_count_towards_the_limit() {
     // The aliases repeat a thousand values five thousand times.
     let large = format!("kind: Event\na: &a [{}]\nb: [{}]\n", "1,".repeat(1_000), "*a ,".repeat(5_000));

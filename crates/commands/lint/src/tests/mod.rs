@@ -46,7 +46,7 @@ fn stream(objects: &[Value]) -> String {
     objects.iter().map(|object| format!("---\n{}", serde_yaml::to_string(object).unwrap())).collect()
 }
 
-fn documents(text: &str) -> Vec<Value> {
+pub(crate) fn documents(text: &str) -> Vec<Value> {
     let all = serde_yaml::Deserializer::from_str(text).map(|document| Value::deserialize(document).unwrap());
     all.filter(|document| !document.is_null()).collect()
 }
@@ -61,7 +61,7 @@ fn codes_with(arguments: &[&str], input: &str) -> Vec<String> {
     report["findings"].as_array().unwrap().iter().map(|one| one["code"].as_str().unwrap().to_owned()).collect()
 }
 
-fn codes(objects: &[Value]) -> Vec<String> {
+pub(crate) fn codes(objects: &[Value]) -> Vec<String> {
     codes_with(&[], &stream(objects))
 }
 
@@ -86,7 +86,7 @@ fn option<'a>(template: &'a Value, name: &str) -> &'a Value {
     &template["metadata"]["annotations"][format!("pod.boostport.com/vault-{name}")]
 }
 
-fn secret(name: &str, values: &[(&str, &str)]) -> Value {
+pub(crate) fn secret(name: &str, values: &[(&str, &str)]) -> Value {
     let data: Value = values.iter().map(|(key, value)| (*key, STANDARD.encode(value))).collect();
     json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "data": data})
 }

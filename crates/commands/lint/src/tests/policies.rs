@@ -157,3 +157,17 @@ fn only_different_templates_count_for_the_limit() {
     assert_eq!(codes(&vec![pod(0); TEMPLATES_MAX + 1]), NONE);
     assert_eq!(codes(&(0..TEMPLATES_MAX + 2).map(pod).collect::<Vec<_>>()), ["unchecked-pod"]);
 }
+
+#[test]
+fn token_that_lasts_too_long_is_refused() {
+    for (audience, seconds, expected) in [
+        ("kubernetes-vault-applications", 432_001, &["refused-pod"][..]),
+        ("kubernetes-vault-applications", 432_000, &[]),
+        ("kubernetes-vault-login", 86_401, &["refused-pod"]),
+        ("other", 864_000, &[]),
+    ] {
+        let token = json!({"serviceAccountToken": {"audience": audience, "expirationSeconds": seconds}});
+        let pod = json!({"kind": "Pod", "spec": {"volumes": [{"name": "token", "projected": {"sources": [token]}}]}});
+        assert_eq!(codes(&[pod]), expected, "{audience} {seconds}");
+    }
+}

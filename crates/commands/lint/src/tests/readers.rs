@@ -119,3 +119,18 @@ fn existing_objects_count_and_are_not_printed() {
     let replacement = secret("db", &[("password", "CANARY")]);
     assert_eq!(codes_with(&[&existing], &stream(&[replacement, with_key_of("db")])), NONE);
 }
+
+#[test]
+fn ingress_is_named_even_if_no_pod_reads_its_secret() {
+    let ingress = custom("networking.k8s.io/v1", "Ingress", &json!({"tls": [{"secretName": "tls"}]}));
+    let input = stream(&[secret("tls", &[("tls.key", REFERENCE)]), ingress]);
+
+    assert_eq!(codes_with(&["--allow-unread=secret/tls"], &input), ["other-reader"]);
+}
+
+#[test]
+fn our_example_with_manual_injection_passes() {
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../charts/kubernetes-vault/examples/sample-app.yaml");
+
+    assert_eq!(codes_with(&[example], ""), NONE);
+}

@@ -39,10 +39,10 @@ pub fn finding(kubelets: &[Kubelet]) -> Finding {
         .remedy("upgrade the nodes (kubectl get nodes shows all versions), or use vault-secret-files until then")
 }
 
-/// Not a warning, because an application's team seldom has the permission to list nodes.
+/// An old kubelet is only a warning too. An application's team seldom has the permission to list nodes.
 pub fn not_checked(cause: &str) -> Finding {
     let cause = format!("the kubelets were not checked, because the nodes cannot be listed: {cause}");
-    Finding::ok(Group::Kubernetes, cause).remedy(format!(
+    Finding::new(Group::Kubernetes, Level::Warning, cause).remedy(format!(
         "environment variables need a kubelet of 1.{VARIABLES_SINCE_MINOR}: ask an administrator to run kubectl get nodes"
     ))
 }
