@@ -21,7 +21,7 @@ testbed::cases! {
     Shared: check_lists_all_configuration_errors_and_exits_2,
     Shared: explain_names_the_cause_for_each_pod,
     Shared: explain_names_missing_objects_in_vault,
-    Shared: commands_without_a_controller_exit_1_and_misuse_2,
+    Shared: commands_without_a_controller_exit_3_and_misuse_2,
 }
 
 async fn check_without_findings_exits_0_and_changes_nothing(suite: &Suite) -> Result<()> {
@@ -271,17 +271,17 @@ async fn explain_names_missing_objects_in_vault(suite: &Suite) -> Result<()> {
     explained(&controller, &name, "vaultUnavailable", 1, &["token"]).await
 }
 
-async fn commands_without_a_controller_exit_1_and_misuse_2(suite: &Suite) -> Result<()> {
+async fn commands_without_a_controller_exit_3_and_misuse_2(suite: &Suite) -> Result<()> {
     let checked = Checked::new(suite, "default", "hvs.unused")?;
     let config = format!("--config={}", checked.config.display());
     let run = async |arguments: &[&str]| Printed::of(program()?.args(arguments).output().await?);
     for command in [["explain", "pod", "a/b"].as_slice(), &["status"], &["recover"]] {
         let with_config = [command, &[config.as_str()]].concat();
-        run(&with_config).await?.says(1, &["is the controller running"])?;
+        run(&with_config).await?.says(3, &["is the controller running"])?;
 
         let for_programs = run(&[&with_config[..], &["--output=json"]].concat()).await?;
         let error = for_programs.json()?["error"].as_str().unwrap_or_default().to_owned();
-        ensure!(for_programs.code == Some(1) && error.contains("is the controller running"), "{}", for_programs.text);
+        ensure!(for_programs.code == Some(3) && error.contains("is the controller running"), "{}", for_programs.text);
 
         let nowhere = [command, &["--config=/nowhere.yml"]].concat();
         run(&nowhere).await?.says(2, &["cannot read the configuration file"])?;

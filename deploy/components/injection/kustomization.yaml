@@ -106,6 +106,9 @@ patches:
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-secrets-path"}
     patch: |
       - {op: test, value: a, path: "/the component does not support vault-secrets-path: write the pod out"}
+  - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-all-keys"}
+    patch: |
+      - {op: test, value: a, path: "/the component does not support vault-all-keys: remove it"}
   - target: {annotationSelector: "vault-pending, pod.boostport.com/vault-unresolved-references"}
     patch: |
       - {op: test, value: a, path: "/the component does not support vault-unresolved-references: remove it"}

@@ -15,7 +15,7 @@ const OBJECTS: &str = include_str!("cluster.yaml");
 
 pub(super) async fn each_fault(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
-    shell.one(&format!("kubectl apply -f {}", file(bed, "cluster.yaml", OBJECTS)?)).await?;
+    shell.one(&format!("kubectl apply --server-side -f {}", file(bed, "cluster.yaml", OBJECTS)?)).await?;
 
     let result = check(&shell).await;
     bed.kubectl(&["delete", "--wait=false", "namespace", NAMESPACE]).await?;

@@ -97,7 +97,7 @@ pub(crate) fn invalid_pod(remedy: &str) -> Message {
 
 pub(crate) fn refused_with_token(words_of_policy: &str) -> Message {
     let cause = "The admission policy would refuse this pod, unless its service account mounts no token.";
-    unchecked_reference("uncertain-pod", cause, &format!("{words_of_policy}."))
+    unchecked_reference("uncertain-pod", cause, format!("{words_of_policy}."))
 }
 
 pub(crate) fn path_conflict(container: &str) -> Message {
