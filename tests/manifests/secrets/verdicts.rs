@@ -131,7 +131,7 @@ impl Run<'_> {
             }
             Fault::Seal => {
                 vault.seal().await?;
-                let sealed = self.expect_for_kv(|state| !["current", "missing"].contains(&state)).await;
+                let sealed = self.expect_for_kv(|state| !["current", "unproven", "missing"].contains(&state)).await;
                 vault.unseal().await.and(sealed)?;
             }
             Fault::KillContainers => self.kill("app").await?,
@@ -201,7 +201,8 @@ impl Run<'_> {
                 // With this remedy, the sidecar has done its part.
                 let needs_restart =
                     row["secrets"][0]["advice"].as_str().is_some_and(|text| text.starts_with("Restart the pods"));
-                let is_exact = if is_right { state == "current" } else { state != "unknown" && needs_restart };
+                let is_healthy = ["current", "unproven"].contains(&state);
+                let is_exact = if is_right { is_healthy } else { state != "unknown" && needs_restart };
                 unsettled.extend((pod.has_sidecar && !is_exact).then(|| format!("{value}: {row}")));
                 self.seen.insert((state.to_owned(), is_right));
             }

@@ -27,7 +27,7 @@ testbed::cases! {
     #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
     #[pages(PAGE, "docs/several-clusters.md")]
     #[slow] Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
-    #[pages("README.md", "docs/from-bank-vaults.md", MIGRATION, PAGE)]
+    #[pages("README.md", "docs/from-bank-vaults.md", "docs/from-operators.md", MIGRATION, PAGE)]
     #[slow] Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
 }
 

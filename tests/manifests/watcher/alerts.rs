@@ -16,7 +16,7 @@ use crate::helpers::clusters::file;
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, SECRET, apply, list, with_installation};
 
-const CURRENT: &[&str] = &[r#"state="current""#];
+const HEALTHY: &[&str] = &[r#"state="current"|state="unproven""#];
 
 /// Another team's workload has the same name as one in the tables.
 const IN_PREVIEW: &str = "preview/no-label SecretUnusable";
@@ -64,7 +64,7 @@ pub(super) async fn name_each_workload(bed: &Testbed) -> Result<()> {
         let prometheus = Prometheus::start(bed, &address).await?;
 
         // The others have a fault from their start, or are not ours.
-        wait_for_metric(&address, CURRENT, 15.0).await?;
+        wait_for_metric(&address, HEALTHY, 15.0).await?;
         for situation in &situations {
             shell.one(&format!("own={SECRET}/{} && {}", situation.name(), situation.change)).await?;
         }
@@ -229,13 +229,13 @@ async fn outlasts_outages(bed: &Testbed, shell: &Shell, address: &str) -> Result
     let while_sealed = wait_until_blind(address).await;
     vault.unseal().await?;
     while_sealed?;
-    wait_for_metric(address, CURRENT, 9.0).await?;
+    wait_for_metric(address, HEALTHY, 9.0).await?;
 
     bed.control_plane().kill_api_server().await;
     let without_cluster = wait_until_blind(address).await;
     bed.control_plane().start_api_server().await?;
     without_cluster?;
-    wait_for_metric(address, CURRENT, 9.0).await?;
+    wait_for_metric(address, HEALTHY, 9.0).await?;
 
     // The role's other tokens are those of pods without leases.
     shell.one("vault token revoke -mode=path auth/kubernetes-vault-jwt/login").await?;
@@ -245,7 +245,7 @@ async fn outlasts_outages(bed: &Testbed, shell: &Shell, address: &str) -> Result
         Ok(log.split_once("403 Forbidden").is_some_and(|(_, rest)| rest.contains("Vault accepts")).then_some(()))
     })
     .await?;
-    wait_for_metric(address, CURRENT, 9.0).await?;
+    wait_for_metric(address, HEALTHY, 9.0).await?;
 
     let log = shell.one(&log).await?;
     ensure!(log.contains("Vault is sealed") && log.contains("cannot watch the pods") && !log.contains("hvs."), "{log}");
@@ -254,7 +254,7 @@ async fn outlasts_outages(bed: &Testbed, shell: &Shell, address: &str) -> Result
 }
 
 async fn wait_until_blind(address: &str) -> Result<()> {
-    wait_for_metric(address, CURRENT, 0.0).await?;
+    wait_for_metric(address, HEALTHY, 0.0).await?;
 
     ensure!(get(address, "/readyz").await?.status() == 503 && get(address, "/livez").await?.status() == 200);
     ensure!(metric(address, &[r#"state="outdated""#]).await? == 4.0, "a blind watcher has forgotten a fault");

@@ -63,7 +63,8 @@ async fn metric(address: &str, texts: &[&str]) -> Result<f64> {
     let page = get(address, "/metrics").await?.text().await?;
     let mut sum = 0.0;
 
-    for line in page.lines().filter(|line| !line.starts_with('#') && texts.iter().all(|text| line.contains(text))) {
+    let has_all = |line: &str| texts.iter().all(|text| text.split('|').any(|choice| line.contains(choice)));
+    for line in page.lines().filter(|line| !line.starts_with('#') && has_all(line)) {
         sum += line.rsplit(' ').next().context("no value")?.parse::<f64>()?;
     }
     Ok(sum)

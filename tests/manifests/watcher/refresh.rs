@@ -168,7 +168,7 @@ async fn user_can_ask_once(bed: &Testbed, shell: &Shell) -> Result<()> {
     let mut changed = after.iter().filter(|(name, value)| before.get(*name) != Some(value));
     ensure!(printed.contains("selected pods (1)") && changed.all(|(name, _)| name == "other"), "{printed}");
 
-    let printed = shell.one(&format!("{secrets} secret/typo")).await?;
+    let printed = shell.one(&format!("{secrets} secret/typo; test $? = 3")).await?;
     ensure!(printed.contains("No pod is selected"), "{printed}");
 
     let printed = shell.one(&secrets).await?;

@@ -119,7 +119,8 @@ async fn viewer_token(bed: &Testbed) -> Result<String> {
     let rbac = "apiVersion: rbac.authorization.k8s.io/v1, metadata: {name: clients}";
     let objects = format!(
         "---\n{{kind: ServiceAccount, apiVersion: v1, metadata: {{name: clients}}}}
----\n{{kind: Role, {rbac}, rules: [{{apiGroups: [''], resources: [pods, serviceaccounts], verbs: [list, watch, impersonate]}}]}}
+---\n{{kind: Role, {rbac}, rules: [{{apiGroups: [''], resources: [namespaces, pods, serviceaccounts],
+  verbs: [get, list, watch, impersonate]}}]}}
 ---\n{{kind: RoleBinding, {rbac}, roleRef: {{kind: Role, name: clients, apiGroup: rbac.authorization.k8s.io}},
   subjects: [{{kind: ServiceAccount, name: clients}}]}}"
     );
