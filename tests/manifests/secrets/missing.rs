@@ -29,7 +29,7 @@ const ROWS: &[(&str, &[&str], &str, u8)] = &[
     ("VAULT_TOKEN=", &["watch --listen 127.0.0.1:0"], "", 2),
     // A permission.
     ("VAULT_TOKEN=$WITHOUT_POLICY", OF_VAULT, "", 3),
-    ("", OF_CLUSTER, "--as nobody", 3),
+    ("", OF_CLUSTER, "--as no-rights", 3),
     (AS_VIEWER, &[CLUSTER, INJECTION], "", 3),
     // Vault, and the cluster.
     ("VAULT_ADDR=http://127.0.0.1:1", OF_VAULT, "", 3),

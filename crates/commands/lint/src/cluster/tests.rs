@@ -23,7 +23,8 @@ fn admitted_pod_has_the_findings_of_its_manifest() {
         let name = entry.unwrap().file_name();
         let read =
             |directory| documents(&std::fs::read_to_string(golden.join(directory).join(&name)).unwrap()).remove(0);
-        let (written, admitted) = (read("pods"), read("results"));
+        let written = read("pods");
+        let admitted = read("results");
 
         if admitted["refused"].is_null() {
             let restored = needed(&mut Snapshot::default(), &admitted).unwrap();
