@@ -1,4 +1,4 @@
-# What the set-up has created in Vault. vault/install.sh --values writes it: docs/install.md.
+# What is set up in Vault. `kubernetes-vault init` writes it, with more keys: docs/installation-file.md.
 installation:
   # The controller then uses the mounts NAME, NAME-jwt and NAME-pki, logs in with its service account, and gives each
   # namespace only its own AppRoles. Without a name, it uses a static token, or what `config` says.
@@ -25,8 +25,7 @@ vault:
   # `classical` turns off the post-quantum key exchange with Vault, for the controller, the pods and the watcher. Set it
   # only behind a firewall that drops a long TLS hello: docs/vault.md.
   keyExchange: post-quantum
-  # The PKI_MOUNT of vault/pki.sh. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls. If empty, that
-  # of `installation`.
+  # Vault's PKI. It replaces the mount `pki` in config.raft.tls and config.prometheus.tls. If empty, that of `installation`.
   pkiMount: ""
 
 # Which pods may have which AppRoles: docs/bindings.md. Changes apply without a restart. A map by name, which applies in
@@ -72,7 +71,7 @@ watcher:
   refreshSelector: ""
   # How often it asks Vault for each path of those pods, up to 60. With 5, an audit log grows by 58 MB a day for each path.
   refreshIntervalSeconds: 5
-  # Its login with its service account. vault/install.sh --watcher creates the role.
+  # Its login with its service account. `kubernetes-vault apply` creates the role.
   vault:
     # Vault's JWT auth or Kubernetes auth. If empty, that of the controller or of the installation.
     mount: ""
@@ -96,6 +95,8 @@ controller:
 # Admission policies for the label pod.boostport.com/vault-role, whose pods log in to Vault with their service account:
 # docs/service-account-login.md. They also use vault.addr, vault.caCert, and the values for containers in `injection`.
 serviceAccountLogin:
+  # For your own roles in Vault. For those of the installation, set installation.serviceAccountLogin instead, which gives
+  # `mount` and `audience`.
   enabled: false
   # false leaves out the MutatingAdmissionPolicy, for a cluster without that API.
   injection: true
@@ -275,7 +276,7 @@ serviceMonitor:
     enabled: false
     # An issuer whose CA the metrics endpoint trusts, such as {kind: Issuer, name: kubernetes-vault-scraper}.
     issuerRef: {}
-    # The role `prometheus` of vault/pki.sh allows no more.
+    # The installation's PKI role `prometheus` allows no more.
     duration: 2160h
   # Such as 30s. If empty, the defaults of Prometheus.
   interval: ""

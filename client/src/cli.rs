@@ -66,6 +66,8 @@ pub struct Cli {
 
 #[derive(Subcommand, Clone, PartialEq, Eq, Debug)]
 pub enum Command {
+    #[command(flatten)]
+    Setup(Box<setup::Command>),
     /// Show which workloads have an old, expired or missing secret.
     ///
     /// Needs no controller, and never reads a value. It runs with your kubeconfig and your Vault token.

@@ -33,6 +33,7 @@ pub fn run(cli: &Cli, ask_running: impl AsyncFn(&Path) -> Running) -> u8 {
     let Some(command) = &cli.command else { return fail(&Cli::command().render_help().to_string(), EXIT_USAGE) };
 
     match command {
+        Command::Setup(command) => setup::run(command, namespace),
         Command::Secrets(flags) => secrets::run(flags, namespace),
         Command::Lint(flags) => lint::run(flags, namespace),
         Command::PostRender { arguments } => lint::post_render(arguments, namespace),

@@ -9,6 +9,14 @@
 {{- $list = append $list (merge (deepCopy $binding) (dict "name" $key)) -}}
 {{- end -}}
 {{- end -}}
+{{- $names := list -}}
+{{- range $list }}{{ $names = append $names .name }}{{ end -}}
+{{- range $team, $settings := (.Values.installation).teams -}}
+{{- $name := print $team "--previews" -}}
+{{- if and (eq $settings.login "approle") (not (has $name $names)) -}}
+{{- $list = append $list (dict "name" $name "approles" (list $name) "namespaces" (list (print $team "--*")) "authenticated" true) -}}
+{{- end -}}
+{{- end -}}
 {{- with $list -}}
 {{- dict "bindings" . | toYaml -}}
 {{- end -}}

@@ -4,6 +4,7 @@
 {{- $tokenKey := include "kubernetes-vault.secretKey" (list . "token") -}}
 {{- $variable := "^\\$([A-Za-z_][A-Za-z0-9_]*|\\{[A-Za-z_][A-Za-z0-9_]*\\})$" -}}
 {{- include "kubernetes-vault.checkRemovedValues" . -}}
+{{- include "kubernetes-vault.checkInstallation" . -}}
 {{- include "kubernetes-vault.checkEmptyKeys" (list "config" .Values.config) -}}
 {{- if include "kubernetes-vault.hasController" . }}{{ include "kubernetes-vault.checkLogin" . }}{{ end -}}
 {{- if regexMatch "\\$[A-Za-z0-9_{*#$@!?-]" (include "kubernetes-vault.watchNamespace" .) -}}
@@ -73,7 +74,7 @@
 {{- if and .Values.injection.enabled (not (include "kubernetes-vault.hasIdentity" .)) -}}
 {{- fail "injection.enabled: labelled pods authenticate the controller, which has no certificate without vault.token; set config.raft.secrets or config.raft.tls, or injection.enabled=false" -}}
 {{- end -}}
-{{- else if not (or .Values.serviceAccountLogin.enabled .Values.watcher.enabled) -}}
+{{- else if not (or (include "kubernetes-vault.login" . | fromJson).enabled .Values.watcher.enabled) -}}
 {{- fail "controller.enabled=false leaves nothing to install: set serviceAccountLogin.enabled=true" -}}
 {{- else if .Values.restarts.enabled -}}
 {{- fail "restarts.enabled needs the controller: set it to false, or set controller.enabled=true" -}}

@@ -1,8 +1,33 @@
-{{/* What follows from installation.name. vault/install.sh and deploy/terraform create these mounts and roles. The user's
-own values win. */}}
+{{/* What follows from installation.name. `kubernetes-vault init` and deploy/terraform create these mounts and roles.
+The user's own values win. */}}
 
+{{/* With `cluster`, the installation has no JWT mount, so the user's values describe the controller. */}}
 {{- define "kubernetes-vault.installation" -}}
-{{- (.Values.installation).name | default "" -}}
+{{- if not (.Values.installation).cluster }}{{ (.Values.installation).name | default "" }}{{ end -}}
+{{- end }}
+
+{{/* The value serviceAccountLogin as JSON, with what follows from the installation. */}}
+{{- define "kubernetes-vault.login" -}}
+{{- $login := deepCopy .Values.serviceAccountLogin -}}
+{{- if and (.Values.installation).serviceAccountLogin (not $login.enabled) -}}
+{{- $_ := set $login "enabled" true -}}
+{{- $_ := set $login "mount" (print .Values.installation.name "-jwt") -}}
+{{- $_ := set $login "audience" "kubernetes-vault-applications" -}}
+{{- $_ := set $login "vaultNamespace" (toString ((.Values.config.vault).namespace | default "")) -}}
+{{- end -}}
+{{- toJson $login -}}
+{{- end }}
+
+{{/* `lookup` finds nothing for Argo CD, so installation.yaml also has a policy for the id. */}}
+{{- define "kubernetes-vault.checkInstallation" -}}
+{{- $own := .Values.installation -}}
+{{- if and $own.namespace (ne $own.namespace .Release.Namespace) -}}
+{{- fail (printf "installation.namespace is %s, and Vault accepts no controller in %s: pass -n %[1]s" $own.namespace .Release.Namespace) -}}
+{{- end -}}
+{{- $found := (lookup "v1" "ConfigMap" .Release.Namespace (print .Values.fullnameOverride "-installation")).data -}}
+{{- if and ($found).id (not (has $found.id (list $own.id $own.replaces))) -}}
+{{- fail (printf "this release belongs to the installation %s with the id %s, and these values have another installation.id: check the context of your kubeconfig, and the values file" $found.name $found.id) -}}
+{{- end -}}
 {{- end }}
 
 {{- define "kubernetes-vault.watchNamespace" -}}

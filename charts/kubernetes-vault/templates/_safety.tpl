@@ -29,7 +29,7 @@
 {{- $vault := (include "kubernetes-vault.lowerConfig" . | fromJson).vault -}}
 {{- $name := .Values.fullnameOverride -}}
 {{- $login := toString ((.Values.config.vault).kubernetesAuth).mount -}}
-{{- $lines := printf "Add these lines, with the name of your installation in Vault (docs/install.md):\n\ninstallation:\n  name: %q\n" (hasSuffix "-jwt" $login | ternary (trimSuffix "-jwt" $login) "kubernetes-vault") -}}
+{{- $lines := printf "This command adds `installation` to your values file (docs/upgrading.md):\n\nkubernetes-vault init %s --context CONTEXT --file values.yaml --yes\n" (hasSuffix "-jwt" $login | ternary (trimSuffix "-jwt" $login) "kubernetes-vault") -}}
 {{- if and $vault.kubernetesauth (not $vault.kubernetesauth.role) -}}
 {{- fail (print "installation.name is missing, and config.vault.kubernetesAuth has no role. " $lines) -}}
 {{- else if not (include "kubernetes-vault.watchNamespace" .) -}}

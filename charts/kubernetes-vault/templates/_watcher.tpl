@@ -54,10 +54,11 @@ Helm's user may lack the permission to read namespaces, so only one whose Role i
 
 {{/* The auth mount. That of the pods is no default: the watcher's role may be at the installation's mount. */}}
 {{- define "kubernetes-vault.watcher.mount" -}}
-{{- $login := .Values.serviceAccountLogin -}}
-{{- $mount := coalesce .Values.watcher.vault.mount (include "kubernetes-vault.loginMount" .) -}}
+{{- $login := include "kubernetes-vault.login" . | fromJson -}}
+{{- $name := include "kubernetes-vault.installation" . -}}
+{{- $mount := coalesce .Values.watcher.vault.mount (include "kubernetes-vault.loginMount" .) (and $name (print $name "-jwt")) -}}
 {{- if and (not $mount) $login.enabled (ne $login.mount "kubernetes-vault-jwt") -}}
-{{- fail "watcher.vault.mount is missing: name the auth mount that has the watcher's role. That of vault/install.sh is kubernetes-vault-jwt" -}}
+{{- fail "watcher.vault.mount is missing: name the auth mount that has the watcher's role, or use the file of `kubernetes-vault init`" -}}
 {{- end -}}
 {{- $mount | default "kubernetes-vault-jwt" -}}
 {{- end }}

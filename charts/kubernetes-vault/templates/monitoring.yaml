@@ -40,7 +40,7 @@ spec:
   {{- with $monitor.certManager.duration }}
   duration: {{ . }}
   {{- end }}
-  # The only name and key type that the role `prometheus` of vault/pki.sh allows.
+  # The only name and key type that the installation's PKI role `prometheus` allows.
   commonName: prometheus
   privateKey:
     algorithm: RSA

@@ -1,4 +1,4 @@
-{{- $login := .Values.serviceAccountLogin -}}
+{{- $login := include "kubernetes-vault.login" . | fromJson -}}
 {{- if or (include "kubernetes-vault.injects" .) (and $login.enabled $login.injection) -}}
 {{- /* A selector has no "or", so each label has its own binding. */ -}}
 {{- $bindings := dict -}}

@@ -1,4 +1,4 @@
-{{- $values := .Values.serviceAccountLogin -}}
+{{- $values := include "kubernetes-vault.login" . | fromJson -}}
 {{- if $values.enabled -}}
 {{- $match := .Files.Get "policies/service-account-match.yaml" | fromYaml -}}
 
@@ -6,7 +6,7 @@
 {{- if eq ($values.audience | default "") (include "kubernetes-vault.audience" .) -}}
 {{- fail "serviceAccountLogin.audience is that of the controller, which could then log in as any pod: use another one" -}}
 {{- end -}}
-{{- $variables := dict "VAULT_ADDR" .Values.vault.addr "VAULT_AUTH_MOUNT" $values.mount -}}
+{{- $variables := dict "VAULT_ADDR" .Values.vault.addr "VAULT_AUTH_MOUNT" $values.mount "VAULT_NAMESPACE" $values.vaultNamespace -}}
 {{- $sources := list -}}
 {{- with $values.caConfigMap.name -}}
 {{- $item := dict "key" $values.caConfigMap.key "path" "vault-ca.crt" -}}

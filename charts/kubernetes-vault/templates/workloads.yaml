@@ -1,5 +1,5 @@
 {{- /* The policies that see the objects of others: docs/annotations.md. */ -}}
-{{- $login := .Values.serviceAccountLogin -}}
+{{- $login := include "kubernetes-vault.login" . | fromJson -}}
 {{- $hasApproles := include "kubernetes-vault.validates" . -}}
 {{- if or $hasApproles $login.enabled -}}
 {{- /* Before the lookups below, which fail without that API. */ -}}

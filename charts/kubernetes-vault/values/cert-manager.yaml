@@ -1,4 +1,4 @@
-# For an installation of vault/install.sh: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
+# For an installation of `kubernetes-vault init`: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
 # docs/authentication.md has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
 serviceMonitor:
   enabled: true

@@ -8,6 +8,7 @@ use manifests::one_of;
 
 pub(super) const OF_PROGRAM: &str = "\
 Examples:
+  kubernetes-vault apply production.yaml
   kubernetes-vault secrets -n shop
   kubernetes-vault lint web.yaml
 
@@ -15,7 +16,8 @@ Exit codes:
   0  the command has looked, and all is right
   1  something is wrong
   2  the command line, a file or a setting is invalid
-  3  the command could not tell";
+  3  the command could not tell
+  4  a command of the set-up would change something, and lacks --yes";
 
 const RUN: &str = "\
 Example:
@@ -75,6 +77,12 @@ pub(super) fn complete(command: Command) -> Command {
         "lint" => (lint::AFTER_HELP, Some(namespace.help("The namespace of objects that name none, or for --cluster"))),
         "post-render" => return command.after_help(lint::POST_RENDER_HELP).args([config, level.hide(true), format]),
         "env-from" => (secrets::env_from::AFTER_HELP, Some(namespace.help("The namespace of the Secret"))),
+        "init" => (setup::help::INIT, Some(namespace.help("The controller's namespace [default: kubernetes-vault]"))),
+        "apply" => (setup::help::APPLY, Some(namespace.help("Change only the applications of this namespace"))),
+        "trust" => (setup::help::TRUST, Some(namespace.hide(true))),
+        "lock-out" => (setup::help::LOCK_OUT, Some(namespace.hide(true))),
+        "let-in" => (setup::help::LET_IN, Some(namespace.hide(true))),
+        "remove" => (setup::help::REMOVE, Some(namespace.hide(true))),
         "manifests" => (MANIFESTS, None),
         "completion" => (COMPLETION, Some(namespace.hide(true))),
         "version" => (VERSION, Some(namespace.hide(true))),

@@ -1,5 +1,6 @@
 //! Lists the pods, and other objects. The role `view` allows that for pods, and also their events and their logs.
 
+mod any_request;
 mod events;
 mod logs;
 mod objects;
@@ -141,13 +142,14 @@ impl Cluster {
         request::send(limits, async || self.start(Method::GET, path, "").await).await
     }
 
-    async fn start(&self, method: Method, path: &str, patch: &str) -> Result<Response<Body>, ::kubeconfig::Error> {
+    async fn start(&self, method: Method, path: &str, body: &str) -> Result<Response<Body>, ::kubeconfig::Error> {
+        let kind = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
         let mut request = Request::builder().method(method).uri(path);
-        if !patch.is_empty() {
-            request = request.header(CONTENT_TYPE, "application/merge-patch+json");
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, kind);
         }
 
-        let request = request.body(Body::from(patch.as_bytes().to_vec())).map_err(kube::Error::HttpError);
+        let request = request.body(Body::from(body.as_bytes().to_vec())).map_err(kube::Error::HttpError);
         let client = self.client.borrow().clone();
         client.send(request.map_err(kubeconfig::safe_error)?).await.map_err(kubeconfig::safe_error)
     }

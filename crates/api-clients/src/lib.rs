@@ -6,12 +6,14 @@
 //! | `cluster.rs`, `cluster/` | lists objects, watches pods, reads the sidecars' logs, and sets `vault-refresh` |
 //! | `vault/` | finds Vault and the user's token, and asks for versions and keys |
 //! | `proxy.rs`, `tls.rs`, `user_info.rs`, `program.rs` | what both clients need to connect and to log in |
+//! | `document.rs`, `*/any_request.rs` | any other request, for the set-up |
 //! | `request.rs`, `rate_limit.rs` | the limits and retries of each request |
 //!
 //! Must never happen: a request to Vault for a value, or the token at an address that the user has not named.
 
 pub mod clock;
 pub mod cluster;
+mod document;
 pub mod error;
 pub mod kubeconfig;
 mod program;
@@ -22,4 +24,5 @@ mod tls;
 mod user_info;
 pub mod vault;
 
-pub use self::request::USER_AGENT;
+pub use self::document::{Document, Response};
+pub use self::request::{RequestError, USER_AGENT};

@@ -18,6 +18,9 @@ pub const EXIT_USAGE: u8 = 2;
 /// The command could not tell, and has found nothing wrong where it could look.
 pub const EXIT_UNKNOWN: u8 = 3;
 
+/// The command has printed a plan with changes, and has not made them.
+pub const EXIT_WOULD_CHANGE: u8 = 4;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandOutput {
     /// Ends with a newline.

@@ -23,7 +23,7 @@ use crate::proxy::Proxy;
 pub struct KubeconfigFlags {
     /// The context of the kubeconfig.
     #[arg(long, value_name = "NAME")]
-    pub(crate) context: Option<String>,
+    pub context: Option<String>,
     /// The kubeconfig [default: KUBECONFIG, or ~/.kube/config].
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeconfig: Option<PathBuf>,
@@ -52,6 +52,11 @@ impl KubeconfigFlags {
 }
 
 pub async fn client(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Error> {
+    Ok(client_and_host(flags, user_agent).await?.0)
+}
+
+/// Also returns the API server's host and port.
+pub async fn client_and_host(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<(Client, String), Error> {
     connect(flags, user_agent).await.map_err(Error::Kubeconfig)
 }
 
@@ -60,12 +65,14 @@ pub(crate) fn safe_error(error: kube::Error) -> kubeconfig::Error {
     error.into()
 }
 
-async fn connect(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<Client, Cause> {
+async fn connect(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<(Client, String), Cause> {
     let (mut config, proxy) = find(flags)?;
     impersonate(&mut config.auth_info, flags)?;
     config.headers.push((USER_AGENT, HeaderValue::from_static(user_agent)));
 
-    transport::client(config, proxy).await
+    let authority = config.cluster_url.authority().map(http::uri::Authority::as_str).unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default().to_owned();
+    Ok((transport::client(config, proxy).await?, host))
 }
 
 /// Each flag replaces its own field of the kubeconfig.

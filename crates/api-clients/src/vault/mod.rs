@@ -1,7 +1,9 @@
 //! Asks Vault for the mount of each path, the versions and keys of each KV secret, and the rotation of each static role.
 //!
 //! Must never happen: a request other than those of `Lookup` and `login.rs`. Another path could return a value, or create one.
+//! Only the set-up uses `any_request.rs`.
 
+mod any_request;
 mod login;
 mod responses;
 mod settings;
@@ -116,7 +118,16 @@ impl Vault {
     }
 
     async fn send(&self, method: Method, url: &str, body: &[u8]) -> Result<Reply, RequestError> {
-        let mut limits = Limits::time(REQUEST_LIMIT);
+        self.send_within(Limits::time(REQUEST_LIMIT), method, url, body).await
+    }
+
+    async fn send_within(
+        &self,
+        mut limits: Limits,
+        method: Method,
+        url: &str,
+        body: &[u8],
+    ) -> Result<Reply, RequestError> {
         if let Some(rate_limit) = &self.rate_limit {
             rate_limit.wait().await;
             limits.waits = Duration::ZERO;

@@ -167,7 +167,8 @@ impl Settings<'_> {
         builder.tls_backend_preconfigured(tls).build().map_err(|error| invalid(error.into()))
     }
 
-    fn cas(&self) -> Result<Vec<u8>, Error> {
+    /// Returns the content of the files, which may have a private key too.
+    pub fn cas(&self) -> Result<Vec<u8>, Error> {
         match (self.get("CACERT"), self.get("CACERT_BYTES"), self.get("CAPATH")) {
             (Some(file), ..) => Ok([read("VAULT_CACERT", Path::new(&file))?.as_slice(), b"\n"].concat()),
             (None, Some(pem), _) => Ok(pem.into_bytes()),

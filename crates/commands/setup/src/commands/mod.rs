@@ -1,0 +1,13 @@
+//! What each command proves and decides.
+
+mod adopt;
+pub(crate) mod apply;
+mod free_cluster;
+pub(crate) mod init;
+pub(crate) mod let_in;
+pub(crate) mod lock_out;
+pub(crate) mod remove;
+mod sample;
+pub(crate) mod trust;
+mod uninstall;
+mod values;
