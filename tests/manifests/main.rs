@@ -16,8 +16,8 @@ mod lint;
 mod rotation;
 mod secrets;
 mod service_account;
+mod setup;
 mod teams;
-mod vault_scripts;
 mod watcher;
 
 use std::process::ExitCode;
@@ -35,7 +35,7 @@ fn main() -> ExitCode {
     if let Err(error) = testbed::helm() {
         eprintln!("The cases of the Helm chart will fail: {error:#}");
     }
-    if let Err(error) = vault_scripts::gitops::terraform::tools() {
+    if let Err(error) = setup::terraform::tools() {
         eprintln!("The cases of the Terraform modules will fail: {error:#}");
     }
 
@@ -59,9 +59,8 @@ fn main() -> ExitCode {
         guides::commands::ALL,
         guides::static_token::ALL,
         guides::pods::ALL,
-        vault_scripts::setup::ALL,
-        vault_scripts::gitops::ALL,
-        vault_scripts::installations::ALL,
+        setup::gitops::ALL,
+        setup::terraform::ALL,
         deploy::apply::ALL,
         deploy::permissions::ALL,
         deploy::tree::ALL,

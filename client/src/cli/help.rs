@@ -83,6 +83,7 @@ pub(super) fn complete(command: Command) -> Command {
         "lock-out" => (setup::help::LOCK_OUT, Some(namespace.hide(true))),
         "let-in" => (setup::help::LET_IN, Some(namespace.hide(true))),
         "remove" => (setup::help::REMOVE, Some(namespace.hide(true))),
+        "keys" => (setup::help::KEYS, Some(namespace.hide(true))),
         "manifests" => (MANIFESTS, None),
         "completion" => (COMPLETION, Some(namespace.hide(true))),
         "version" => (VERSION, Some(namespace.hide(true))),

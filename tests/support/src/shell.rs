@@ -21,13 +21,11 @@ const LIMIT: Duration = Duration::from_secs(120);
 
 const PLUGIN: &str = "kubectl-vault_secrets";
 
-/// With this `sh`, no script for Vault gets the root token.
-fn write_sh(directory: &Path) -> Result<()> {
-    let tools = std::env::var("PATH").unwrap_or_default();
-    let scripts = repository().join("deploy/vault");
-    let variables = format!("tools='{tools}' scripts='{}' root='{ROOT_TOKEN}'", scripts.display());
+/// With this client, only `init` gets the root token.
+fn write_client(directory: &Path) -> Result<()> {
+    let variables = format!("client='{}' root='{ROOT_TOKEN}'", programs::client()?.display());
 
-    let path = directory.join("sh");
+    let path = directory.join("kubernetes-vault");
     std::fs::write(&path, format!("#!/bin/bash\n{variables}\n{}", include_str!("administrator.sh")))?;
     Ok(std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))?)
 }
@@ -78,13 +76,15 @@ impl Shell {
         bed.write_kubectl(&bin)?;
         symlink(vault_program, bin.join("vault"))?;
         symlink(testbed::helm()?, bin.join("helm"))?;
-        symlink(programs::client()?, bin.join("kubernetes-vault"))?;
+        symlink(root.join("scripts/add-application"), bin.join("add-application"))?;
+        symlink(root.join("scripts/add-values"), bin.join("add-values"))?;
         symlink(programs::client()?, bin.join(PLUGIN))?;
-        write_sh(&bin)?;
+        write_client(&bin)?;
         std::fs::write(folder.path().join("vault-ca.crt"), ca)?;
 
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
         environment.push(("PATH".to_owned(), path));
+        environment.push(("CONTEXT".to_owned(), "testbed".to_owned()));
         // Without it, each shell would discover the cluster's APIs again.
         environment.push(("KUBECACHEDIR".to_owned(), bed.directory().join(".kube/cache").display().to_string()));
         environment.push(("HOME".to_owned(), folder.path().display().to_string()));

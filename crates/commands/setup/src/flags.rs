@@ -21,6 +21,8 @@ pub enum Command {
     LetIn(Client),
     /// Remove an application or a team that the file no longer lists, or the whole installation.
     Remove(Remove),
+    /// Print the public keys with which the cluster signs its tokens, for Terraform. It needs no Vault.
+    Keys(KubeconfigFlags),
 }
 
 #[derive(Args, Clone, PartialEq, Eq, Debug)]
@@ -199,18 +201,6 @@ pub struct Remove {
 pub(crate) enum Removed {
     Application(Name, Name),
     Team(TeamName),
-}
-
-impl Command {
-    pub(crate) fn common(&self) -> &Common {
-        match self {
-            Self::Init(flags) => &flags.common,
-            Self::Apply(flags) => &flags.common,
-            Self::Trust(flags) => &flags.common,
-            Self::LockOut(flags) | Self::LetIn(flags) => &flags.common,
-            Self::Remove(flags) => &flags.common,
-        }
-    }
 }
 
 impl Init {

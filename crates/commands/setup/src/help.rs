@@ -63,3 +63,12 @@ Examples:
   kubernetes-vault remove production.yaml shop.web --yes
   kubernetes-vault remove staging.yaml --all --yes"
 );
+
+pub const KEYS: &str = "\
+Example:
+  kubernetes-vault keys --context prod > cluster-keys.pem
+
+Exit codes:
+  0  the keys were printed
+  2  the command line or the kubeconfig is invalid
+  3  the cluster does not show its keys";

@@ -32,31 +32,34 @@ mod servers;
 mod session;
 mod wanted;
 
+use self::commands::{apply, init, let_in, lock_out, print_keys, remove, trust};
 use self::failure::{Failure, Result};
 pub use self::flags::Command;
+use self::flags::Common;
 use self::report::Report;
 
 /// Returns the exit code.
 pub fn run(command: &Command, namespace: Option<&str>) -> u8 {
-    if let Command::Init(flags) = command
-        && flags.print_policy
-    {
-        return commands::init::print_policy(flags);
+    match (command, namespace) {
+        (Command::Init(flags), _) if flags.print_policy => init::print_policy(flags),
+        (Command::Init(flags), _) => reported(&flags.common, async |report| init::run(flags, namespace, report).await),
+        (Command::Apply(flags), _) => reported(&flags.common, async |report| apply::run(flags, namespace, report).await),
+        (_, Some(_)) => util::output::fail("This command takes no --namespace.", util::output::EXIT_USAGE),
+        (Command::Trust(flags), None) => reported(&flags.common, async |report| trust::run(flags, report).await),
+        (Command::LockOut(flags), None) => reported(&flags.common, async |report| lock_out::run(flags, report).await),
+        (Command::LetIn(flags), None) => reported(&flags.common, async |report| let_in::run(flags, report).await),
+        (Command::Remove(flags), None) => reported(&flags.common, async |report| remove::run(flags, report).await),
+        (Command::Keys(flags), None) => print_keys::run(flags),
     }
-
-    let mut report = Report::new(command.common());
-    let result = util::runtime::block_on(dispatch(command, namespace, &mut report));
-    report.finish(result.unwrap_or_else(|error| Err(Failure::unknown(format!("cannot start: {error}.")))))
 }
 
-async fn dispatch(command: &Command, namespace: Option<&str>, report: &mut Report) -> Result<()> {
-    match (command, namespace) {
-        (Command::Init(flags), _) => commands::init::run(flags, namespace, report).await,
-        (Command::Apply(flags), _) => commands::apply::run(flags, namespace, report).await,
-        (_, Some(_)) => Err(Failure::invalid("this command takes no --namespace. Only init and apply do.")),
-        (Command::Trust(flags), None) => commands::trust::run(flags, report).await,
-        (Command::LockOut(flags), None) => commands::lock_out::run(flags, report).await,
-        (Command::LetIn(flags), None) => commands::let_in::run(flags, report).await,
-        (Command::Remove(flags), None) => commands::remove::run(flags, report).await,
-    }
+fn reported(common: &Common, command: impl AsyncFnOnce(&mut Report) -> Result<()>) -> u8 {
+    let mut report = Report::new(common);
+    let result = block_on(command(&mut report));
+
+    report.finish(result)
+}
+
+fn block_on<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+    util::runtime::block_on(work).unwrap_or_else(|error| Err(Failure::unknown(format!("cannot start: {error}."))))
 }

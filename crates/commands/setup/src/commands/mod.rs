@@ -6,6 +6,7 @@ mod free_cluster;
 pub(crate) mod init;
 pub(crate) mod let_in;
 pub(crate) mod lock_out;
+pub(crate) mod print_keys;
 pub(crate) mod remove;
 mod sample;
 pub(crate) mod trust;

@@ -1,12 +1,5 @@
 //! Follows docs/gitops.md the way Argo CD and Flux work: `helm template`, and a server-side apply again and again.
 
-mod applications;
-mod keys;
-pub(super) mod lifecycle;
-pub(super) mod login;
-pub(crate) mod terraform;
-pub(super) mod vanishing;
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use support::pages::block;
@@ -18,9 +11,9 @@ use crate::helpers::clusters::{IN_VAULT, file};
 use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, shows, steps};
 use crate::helpers::shell::Shell;
 
-const PAGE: &str = "docs/gitops.md";
-const INSTALL: &str = "sh deploy/vault/install.sh";
-const ADD: &str = "sh deploy/vault/add-application.sh";
+pub(super) const PAGE: &str = "docs/gitops.md";
+pub(super) const INSTALL: &str = "sh deploy/vault/install.sh";
+pub(super) const ADD: &str = "sh deploy/vault/add-application.sh";
 const VALIDATION: &str = "kubernetes-vault-kubernetes-vault-validation";
 const POLICY_KINDS: &str =
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
@@ -28,37 +21,13 @@ const POLICY_KINDS: &str =
 testbed::cases! {
     #[pages(PAGE, INSTALLATION, APPLICATIONS, RECOVERY)]
     #[slow] Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_login_is_bound_and_follows_the_keys = login::bound,
-    NoServer: gitops_keys_are_converted_like_openssl_does = keys::converted,
-    #[pages(PAGE, INSTALLATION)]
-    #[gate] Cluster: gitops_application_gets_only_its_own_paths = applications::added,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_scripts_stop_before_they_change_vault = applications::refused,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_application_is_restored_and_removed = lifecycle::restored_and_removed,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_scripts_go_on_if_an_object_vanishes = vanishing::scripts_go_on,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_scripts_are_ready_only_if_checked = lifecycle::checked,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_no_namespace_reaches_other_secrets = lifecycle::reserved_names,
-    #[pages(PAGE, INSTALLATION)]
-    #[slow] Cluster: gitops_terraform_creates_what_the_scripts_do = terraform::same,
 }
 
 /// A shell with the page's variables.
-async fn shell(bed: &Testbed) -> Result<Shell> {
+pub(super) async fn shell(bed: &Testbed) -> Result<Shell> {
     let shell = Shell::new(bed, true)?;
     shell.all(&[steps(INSTALLATION, "variables")?, steps(PAGE, "variables")?].concat()).await?;
     Ok(shell)
-}
-
-/// Runs a command that must fail and say `part`.
-pub(super) async fn fails(shell: &Shell, command: &str, part: &str) -> Result<()> {
-    let output = shell.one(&format!("! {command}")).await?;
-    ensure!(output.contains(part), "{command} does not say {part:?}:\n{output}");
-    Ok(())
 }
 
 async fn guide(bed: &Testbed) -> Result<()> {
@@ -147,7 +116,7 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
     shell.all(&steps(RECOVERY, "restore")?).await?;
-    lifecycle::log_in(bed, "kubernetes-vault", "shop.web").await?;
+    super::helpers::log_in(bed, "kubernetes-vault", "shop.web").await?;
     shows(APPLICATIONS, "remove-application-output", &shell.all(&steps(APPLICATIONS, "remove-application")?).await?)?;
     shell.all(&steps(APPLICATIONS, "retire")?).await?;
     shell.one("! vault kv get -version=1 secret/shop/web").await.map(drop)

@@ -21,7 +21,7 @@ const KINDS: &str = "namespaces,configmaps,rolebindings,clusterrolebindings";
 /// Each testbed starts with it, but a recording has its own.
 const TESTBED_STORE: &str = "sys/mounts/secret";
 
-pub(super) const PRINT_KEYS: &str = "kubectl get --raw /openid/v1/jwks | awk -f deploy/vault/jwks-to-pem.awk";
+pub(super) const PRINT_KEYS: &str = "kubernetes-vault keys --context $CONTEXT";
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Recording {
@@ -163,7 +163,7 @@ async fn read(bed: &Testbed, shell: &Shell) -> Result<Recording> {
 
 async fn cluster_key(shell: &Shell) -> Result<BTreeMap<String, String>> {
     let key = shell.one(PRINT_KEYS).await?.trim().to_owned();
-    // As `key_ids` in deploy/vault/cluster.sh.
+    // The recorded mount has this part of the key among its options.
     let id = key.lines().nth(1).and_then(|line| line.get(44..64)).context("no public key")?.to_owned();
 
     Ok([("cluster key".to_owned(), key), ("cluster key id".to_owned(), id)].into())

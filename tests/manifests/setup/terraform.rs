@@ -8,10 +8,16 @@ use serde_json::{Value, json};
 use support::paths::repository;
 use testbed::Testbed;
 
-use super::{ADD, INSTALL, PAGE, fails, shell};
+use super::gitops::{ADD, INSTALL, PAGE, shell};
+use super::helpers::fails;
 use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
+
+testbed::cases! {
+    #[pages(PAGE, crate::helpers::pages::INSTALLATION)]
+    #[slow] Cluster: terraform_creates_what_the_client_does = same,
+}
 
 const TOFU: &str = "tofu -chdir=\"$REPO/terraform/example\"";
 const OBJECTS: [&str; 24] = [
