@@ -481,7 +481,7 @@ tests:
           - exp_labels: {job: watcher, namespace: shop, kind: Deployment, workload: web, mount: later, severity: warning}
             exp_annotations:
               summary: Vault denies the watcher a mount, so an old secret there raises no alert.
-              description: Deployment/web in shop uses later/. If that mount is new, run install.sh --apply --watcher. If it is gone, a new pod will not start.
+              description: Deployment/web in shop uses later/. If that mount is new, run kubernetes-vault apply FILE --yes. If it is gone, a new pod will not start.
               runbook_url: docs/runbooks.md#kubernetesvaultwatcherdenied
   - name: "KubernetesVaultWatcherDenied does not fire: the rule follows soon"
     interval: 1m

@@ -183,7 +183,7 @@ groups:
           severity: warning
         annotations:
           summary: Vault denies the watcher a mount, so an old secret there raises no alert.
-          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} uses {{ $labels.mount }}/. If that mount is new, run install.sh --apply --watcher. If it is gone, a new pod will not start.'
+          description: '{{ $labels.kind }}/{{ $labels.workload }} in {{ or $labels.exported_namespace $labels.namespace }} uses {{ $labels.mount }}/. If that mount is new, run kubernetes-vault apply FILE --yes. If it is gone, a new pod will not start.'
           runbook_url: docs/runbooks.md#kubernetesvaultwatcherdenied
 
       - alert: KubernetesVaultWatcherCannotRefresh

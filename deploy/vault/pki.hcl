@@ -1,6 +1,6 @@
 # The policy kubernetes-vault-pki: what the controller needs in addition to kubernetes-vault.hcl if Vault issues its
 # certificates (deploy/production). It is separate, so that changes to the AppRoles in the other policy never remove
-# these permissions. pki.sh replaces the mount `pki` with PKI_MOUNT.
+# these permissions. Replace `pki` if your mount has another path.
 
 # A certificate for the metrics endpoint. The role only issues server certificates, for the names of the Service and
 # the pods.

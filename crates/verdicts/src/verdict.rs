@@ -226,7 +226,7 @@ impl Advice {
                 "Once that time has passed, run this with --refresh, which gives the pods' annotation pod.boostport.com/vault-refresh a new value. That replaces a revoked lease. If the lease stays, check that your revocation has succeeded, and restart the pods."
             }
             Self::AddApplication => {
-                "Correct the AppRole's name in the pod template. If it is right, add the application with add-application.sh, which writes its role_id into the namespace."
+                "Correct the AppRole's name in the pod template. If it is right, add the application to installation.applications, and run kubernetes-vault apply, which writes its role_id into the namespace."
             }
             Self::DescribePod => "kubectl describe pod has the cause.",
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",

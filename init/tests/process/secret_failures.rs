@@ -48,7 +48,7 @@ sandboxed_test!(refusal_names_the_reference_and_the_remedy, async {
         ("pki/sign/app", "needs a POST"),
         ("pki/issue/expired", "the new certificate has already expired"),
         ("pki/issue/typo?alt_name=a", "[alt_name]). Correct it"),
-        ("teams/shop/kv/db", "or teams/shop/kv/data/db. For an AppRole, the option --read of add-application.sh"),
+        ("teams/shop/kv/db", "or teams/shop/kv/data/db. For an AppRole, add the path to its key `read`"),
         ("v1/kv/a", "Remove v1/"),
     ];
     for (count, (source, message)) in cases.into_iter().enumerate() {

@@ -239,8 +239,8 @@ async fn explain_names_what_a_changed_pod_waits_for(suite: &Suite) -> Result<()>
     set_waiting("initContainerStatuses", "vault-init", "configmap \"kubernetes-vault-role-ids\" not found").await?;
     explained(&controller, &name, "roleIdMissing", 1, &["kubernetes-vault-role-ids", &role]).await?;
 
-    let script = format!("add-application.sh --apply {namespace} web");
-    controller.run(&["explain", "pod", &name, "--output=json"]).await?.says(1, &[&script])?;
+    let remedy = format!("`web: {{}}` below installation.applications.{namespace}");
+    controller.run(&["explain", "pod", &name, "--output=json"]).await?.says(1, &[&remedy])?;
 
     let fake = FakePod { init_container: "vault-init".to_owned(), ..FakePod::plain(&namespace, "web") };
     let pod = Pod { fake, role, ip: suite.address(), id: "containerd://web".to_owned() };

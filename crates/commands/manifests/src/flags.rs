@@ -78,7 +78,7 @@ pub struct Flags {
     #[arg(long)]
     pub validation: bool,
 
-    /// The PKI mount that pki.sh has set up for production [default: pki].
+    /// The PKI mount that `kubernetes-vault init --pki-mount` has set up for production [default: pki].
     #[arg(long, value_name = "PATH")]
     pub pki_mount: Option<String>,
 

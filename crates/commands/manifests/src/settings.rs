@@ -22,7 +22,7 @@ const GO_VERSION_NAMESPACE: &str = "default";
 const TRIAL_WATCH: &str = "~^(default|sample-.*)$";
 /// The namespaces that production installations serve: an example, to be replaced with --watch-namespace.
 const TEAM_WATCH: &str = "~^team-";
-/// The default mount of `deploy/vault/pki.sh`.
+/// The mount in `deploy/vault/pki.hcl`.
 const PKI_MOUNT: &str = "pki";
 /// More than five do not vote.
 const REPLICAS: [u32; 3] = [1, 3, 5];

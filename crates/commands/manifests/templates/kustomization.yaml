@@ -6,7 +6,8 @@
 # Three controllers, which authenticate each other with a key derived from the token. If the quick start is running,
 # delete its Deployment first: this profile uses a StatefulSet instead.
 {% elif profile == "production" %}
-# Three controllers with TLS everywhere. Vault's PKI issues their certificates; deploy/vault/pki.sh sets it up.
+# Three controllers with TLS everywhere. Vault's PKI issues their certificates.
+# `kubernetes-vault init approle --static-token --pki-mount pki` sets it up.
 # Needs a Secret `{{ tls_secret }}` with `vault-ca.crt`, the CA that signed Vault's certificate.
 {% elif profile == "external-ca" %}
 # Like production, with certificates from your own CA: docs/authentication.md creates them. Needs a Secret

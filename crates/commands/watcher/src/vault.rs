@@ -24,7 +24,7 @@ use super::state::State;
 use super::{Flags, RETRY_MAX, RETRY_MIN, TICK, USER_AGENT};
 
 const DENIED: &str = "Vault denies the watcher a path, so an old secret there raises no alert. After you add a mount, run \
-                      install.sh --apply --watcher. Vault also denies a mount that is misspelt or gone";
+                      `kubernetes-vault apply FILE --yes`. Vault also denies a mount that is misspelt or gone";
 
 /// Without another sign that Vault accepts the token, the watcher asks this often.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -59,7 +59,10 @@ enum SessionError {
     Setting(#[from] ClientError),
     #[error("cannot read the service account token {0}. Check --vault-jwt-file. The cause")]
     Jwt(PathBuf, #[source] std::io::Error),
-    #[error("cannot log in to Vault. Check that it is unsealed, and that install.sh --watcher has run. The cause")]
+    #[error(
+        "cannot log in to Vault. Check that it is unsealed, and that `kubernetes-vault apply` has run with watcher.enabled \
+         in its file. The cause"
+    )]
     Login(#[source] LoginError),
     #[error("cannot use the token. Check that Vault is unsealed, and allows auth/token/lookup-self. The cause")]
     Check(#[source] LoginError),

@@ -126,11 +126,11 @@ fn login_remedy(mount: &str, cause: &str) -> String {
     }
 
     let lacks_keys = "Vault lacks the keys with which this cluster signs service account tokens";
-    // install.sh names its mount INSTALLATION-jwt.
+    // `kubernetes-vault init NAME` creates the mount NAME-jwt.
     match mount.strip_suffix("-jwt") {
         Some(installation) => format!(
-            "{lacks_keys}. If the cluster was built again, run INSTALLATION={installation} sh deploy/vault/install.sh \
-             --apply --replace-keys"
+            "{lacks_keys}. Run `kubernetes-vault trust FILE --yes` with the file of the installation {installation}. If \
+             the cluster was built again, add --rebuilt and --context"
         ),
         None => format!("{lacks_keys}. Update them in auth/{mount}/config"),
     }
@@ -177,7 +177,9 @@ mod tests {
     #[test]
     fn unknown_signing_key_is_not_blamed_on_the_role() {
         let cause = "error validating token: error verifying token signature: no known key successfully validated it";
-        assert!(login_remedy("staging-jwt", cause).contains("INSTALLATION=staging sh deploy/vault/install.sh"));
+        assert!(
+            login_remedy("staging-jwt", cause).contains("trust FILE --yes` with the file of the installation staging")
+        );
         assert!(login_remedy("kubernetes", cause).contains("auth/kubernetes/config"));
         assert!(login_remedy("staging-jwt", "invalid subject (sub) claim").contains("the role's"));
     }

@@ -294,7 +294,8 @@ impl Inspector<'_> {
         match self.client.exchange(&request).await {
             Ok(response) if response.errors()?.contains("unknown role") => {
                 let cause = format!("the PKI mount {mount:?} has no role {role:?}, so {section} gets no certificate");
-                let remedy = format!("create it, as deploy/vault/pki.sh does, or correct {section}.vaultCertRole");
+                let remedy =
+                    format!("create it, as `kubernetes-vault apply FILE` does, or correct {section}.vaultCertRole");
                 Some(Finding::new(Group::Vault, Level::Error, cause).remedy(remedy))
             }
             // The mount and the policy have findings of their own.

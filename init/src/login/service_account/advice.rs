@@ -136,7 +136,7 @@ fn named_cause(login: &ServiceAccount, claims: &Claims, error: &VaultError) -> O
     } else if says(&["signature"]) {
         format!(
             "The mount lacks this cluster's keys. Compare `vault read auth/{mount}/config` with `kubectl get --raw \
-             /openid/v1/jwks`. For the mount of install.sh, run that script again."
+             /openid/v1/jwks`. For the mount of an installation, run `kubernetes-vault trust FILE --yes`."
         )
     } else if says(&["could not load backend configuration", "could not load configuration"]) {
         format!("The mount has no configuration. Write it with `vault write auth/{mount}/config`.")

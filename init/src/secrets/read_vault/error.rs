@@ -98,7 +98,7 @@ impl ReadError {
             error if error.contains(&["invalid token"]) => token_refused(error),
             VaultError::Refused { status: 403, .. } => {
                 let rule = rule(source, &request.path, request.issues);
-                format!("permission denied. {SPELLING_OR_RULE}: {rule}. {}", script_remedy(request.issues))
+                format!("permission denied. {SPELLING_OR_RULE}: {rule}. {}", approle_remedy(request.issues))
             }
             VaultError::Refused { status: 405, .. } => {
                 other(&error, "The path must support `vault read`, or be issue/ROLE on a PKI mount")
@@ -165,17 +165,17 @@ fn guess_rule(source: &Source) -> String {
         [] => String::new(),
         paths => format!(" If the path of the mount is longer, data/ follows it: {}.", paths.join(" or ")),
     };
-    format!("{SPELLING_OR_RULE}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", script_remedy(false))
+    format!("{SPELLING_OR_RULE}: {kv2} for KV version 2, otherwise {plain}.{longer} {}", approle_remedy(false))
 }
 
 fn ca_reference(mount: &str) -> String {
     format!("The reference {mount}cert/ca_chain#certificate has the CAs of a PKI mount as PEM")
 }
 
-fn script_remedy(issues: bool) -> String {
+fn approle_remedy(issues: bool) -> String {
     format!(
-        "For an AppRole, the option {} of add-application.sh adds the rule",
-        if issues { "--issue" } else { "--read" }
+        "For an AppRole, add the path to its key `{}` in installation.applications, and run `kubernetes-vault apply`",
+        if issues { "issue" } else { "read" }
     )
 }
 

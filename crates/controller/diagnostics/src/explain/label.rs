@@ -120,14 +120,15 @@ impl LabelCause {
                 let application = key.strip_prefix(namespace).and_then(|rest| rest.strip_prefix('.'));
                 let add = |name| {
                     format!(
-                        "INSTALLATION={approle_mount} sh deploy/vault/add-application.sh --apply {namespace} {name}"
+                        "add `{name}: {{}}` below installation.applications.{namespace} in the file of the installation \
+                         {approle_mount}, and run `kubernetes-vault apply FILE --yes`"
                     )
                 };
 
                 let remedy = match application {
                     Some(application) => format!("Create the AppRole and write its role_id: {}.", add(application)),
                     None => format!(
-                        "Check the AppRole's name: {} creates {namespace}.NAME and writes its role_id. For another \
+                        "Check the AppRole's name. For {namespace}.NAME, {}. For another \
                          AppRole, write its role_id into the key {key} of the ConfigMap {config_map}.",
                         add("NAME")
                     ),

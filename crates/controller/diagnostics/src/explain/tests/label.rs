@@ -55,7 +55,7 @@ fn a_value_that_was_not_replaced_is_named() {
 }
 
 #[test]
-fn a_missing_role_id_names_the_script() {
+fn a_missing_role_id_names_the_key_and_the_command() {
     let missing = |key: &str| {
         with(|case| {
             case.pod = Some(pod(ContainerState::Waiting, None));
@@ -66,9 +66,8 @@ fn a_missing_role_id_names_the_script() {
     assert_eq!((conclusion.kind(), conclusion.delivery_status()), ("roleIdMissing", DeliveryStatus::Stuck));
 
     says(&conclusion, &["ConfigMap ids", "key team-a.web"]);
-    assert!(
-        conclusion.advice(&name())[0]
-            .contains("INSTALLATION=staging sh deploy/vault/add-application.sh --apply team-a web.")
-    );
-    assert!(missing("team-ab").advice(&name())[0].contains("add-application.sh --apply team-a NAME"));
+    let remedy = "`web: {}` below installation.applications.team-a in the file of the installation staging, and run \
+                  `kubernetes-vault apply FILE --yes`.";
+    assert!(conclusion.advice(&name())[0].contains(remedy));
+    assert!(missing("team-ab").advice(&name())[0].contains("For team-a.NAME, add `NAME: {}`"));
 }
