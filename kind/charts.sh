@@ -42,7 +42,7 @@ check_charts() {
     fi
     {
         load_servers
-        sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply shop charts
+        add_application shop charts
         vault kv put secret/shop/charts password="$DB_PASSWORD" token=first
         kubectl -n shop apply -f "$KIND_DIR/charts.yaml"
     } >>"$log" 2>&1

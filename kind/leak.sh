@@ -4,21 +4,6 @@
 
 LEAKED_PATHS=(secret/shop/web database/static-creds/reports database/creds/orders)
 
-add_client() {
-    local architecture archive
-    architecture=$(docker version --format '{{.Server.Arch}}')
-
-    if archive=$(compgen -G "$CLIENT_DIR/kubernetes-vault-*-linux-$architecture.tar.gz"); then
-        tar -xzf "$archive" -C "$work/bin" kubernetes-vault
-        say "the client is that of $archive"
-        return
-    fi
-    [[ -z ${KV_CLIENT:-} ]] || give_up "KV_CLIENT ($KV_CLIENT) has no archive of the client for $architecture"
-
-    # A machine with only Docker cannot build the archive, but the controller's program has the same commands.
-    say "LEFT OUT: the client's archive, which \`make client\` builds. The recipe for a leak uses the image's program"
-}
-
 add_leaking_application() {
     # The proof covers the whole namespace, and earlier checks have left pods there that fail on purpose.
     kubectl delete namespace shop --ignore-not-found
@@ -28,8 +13,7 @@ add_leaking_application() {
     vault write database/static-roles/reports db_name=postgres username=reports rotation_period=24h
     vault write database/roles/orders db_name=postgres default_ttl=1h \
         creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
-    sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply \
-        --read database/static-creds/reports --read database/creds/orders shop web
+    add_application shop web database/static-creds/reports database/creds/orders
 
     kubectl -n shop apply -f "$KIND_DIR/leak.yaml"
     kubectl -n shop rollout status deployment/web --timeout="${POD_SECONDS}s"
@@ -86,7 +70,6 @@ set_readers_token() {
 
 check_leak() {
     local token path
-    add_client
     add_leaking_application >>"$log" 2>&1
     web_pods_have leaked logged-in
 

@@ -62,6 +62,32 @@ add_vault_command() {
     unset VAULT_ADDR VAULT_NAMESPACE VAULT_CAPATH VAULT_SKIP_VERIFY VAULT_AGENT_ADDR
 }
 
+# Puts the client beside that command, and names our cluster for it.
+add_client() {
+    local architecture archive layer
+    architecture=$(docker version --format '{{.Server.Arch}}')
+    CONTEXT=$(kubectl config current-context)
+    export CONTEXT
+
+    if archive=$(compgen -G "$CLIENT_DIR/kubernetes-vault-*-linux-$architecture.tar.gz"); then
+        tar -xzf "$archive" -C "$work/bin" kubernetes-vault
+        say "the client is that of $archive"
+        return
+    fi
+    [[ -z ${KV_CLIENT:-} ]] || give_up "KV_CLIENT ($KV_CLIENT) has no archive of the client for $architecture"
+
+    # A machine with only Docker cannot build the archive. The controller's program is static, and has the same commands.
+    say "LEFT OUT: the client's archive, which \`make client\` builds. The pages use the image's program"
+    layer=$(tar -xOf "$IMAGES_DIR/controller.tar" manifest.json | jq -r '.[0].Layers[0]')
+    tar -xOf "$IMAGES_DIR/controller.tar" "$layer" >"$work/layer"
+    tar -xf "$work/layer" -C "$work" --wildcards '*bin/kubernetes-vault'
+}
+
+# add_application NAMESPACE NAME [PATH...]: adds it to the reader's file, and applies that.
+add_application() {
+    bash "$REPOSITORY/scripts/add-application" "$work/values.yaml" "$@"
+}
+
 # start_vault DIRECTORY: runs Vault on this machine's address in the cluster's network. Its certificates go into the
 # directory. Sets vault_pid.
 start_vault() {

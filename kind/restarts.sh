@@ -153,8 +153,7 @@ check_restarts() {
     {
         kubectl create namespace restarts
         if [[ $1 == approle ]]; then
-            sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply \
-                --read database/static-creds/app --read database/creds/web restarts default
+            add_application restarts default database/static-creds/app database/creds/web
         else
             role=applications
             echo 'path "database/*" { capabilities = ["read"] }' | vault policy write static-role -

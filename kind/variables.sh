@@ -29,7 +29,7 @@ has_variable() {
 start_pods() {
     local name pairs=()
     for name in "${!VALUES[@]}"; do pairs+=("$name=${VALUES[$name]}"); done
-    sh "$IMAGES_DIR/kubernetes-vault/vault/add-application.sh" --apply shop values
+    add_application shop values
     vault kv put secret/shop/values "${pairs[@]}" OTHER=other CRLF=$'one\r\ntwo'
     vault kv put secret/shop/values/files key=value
     kubectl apply -f "$KIND_DIR/variables.yaml"

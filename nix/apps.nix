@@ -48,6 +48,7 @@ let
     "deploy"
     "docs"
     "kind"
+    "scripts/add-application"
     "scripts/add-values"
     "scripts/arguments.sh"
     "scripts/blocks"

@@ -13,6 +13,7 @@ start_cluster() {
     "$KIND_DIR/load" "$IMAGES_DIR"/{controller,init}.tar "$work/vault.tar" "$peers/kube-router.tar"
     load_servers /bin/busybox /bin/prometheus
     add_vault_command
+    add_client
 
     sed "s|IMAGE|$(image_of "$peers/kube-router.tar")|" "$MESH_DIR/network-policies.yaml" | kubectl apply -f -
     wait_until_ready kube-system pod/kube-router
@@ -50,15 +51,19 @@ upgrade() {
     wait_for_controller
 }
 
-# install_release OPTION...: sets up the Vault of VAULT_ADDR for both logins.
-install_release() {
+# set_up_vault OPTION...: sets up the Vault of VAULT_ADDR for both logins, and writes a new file. The cluster has one node.
+set_up_vault() {
     await kv vault read -field=type sys/mounts/secret
-    sh "$CHART/vault/install.sh" --apply --service-account-login --watcher
-    sh "$CHART/vault/add-application.sh" --apply --read 'database/creds/*' shop default
+    rm -f "$work/values.yaml"
+    kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file "$work/values.yaml" \
+        --service-account-login --trial --yes "$@"
+    add_application shop default 'database/creds/*'
     vault kv put secret/shop/default password=first
+}
 
-    helm install kubernetes-vault "$CHART" -n kubernetes-vault --create-namespace \
-        --set=installation.name=kubernetes-vault --values "$MESH_DIR/values.yaml" "$@"
+# install_release OPTION...
+install_release() {
+    helm install kubernetes-vault "$CHART" -n kubernetes-vault --create-namespace --values "$work/values.yaml" "$@"
     wait_for_controller
 }
 
@@ -74,7 +79,8 @@ disconnect_vault() {
 install_outside_of_the_mesh() {
     start_vault "$work"
     create_meshed_namespace shop
-    install_release --set "replicaCount=1,vault.addr=$VAULT_ADDR" --set-file "vault.caCert=$VAULT_CACERT"
+    set_up_vault
+    install_release
 }
 
 move_controller_into_the_mesh() {
@@ -103,8 +109,8 @@ install_with_vault_in_the_mesh() {
     api_server=$(kubectl -n default get endpointslice kubernetes --output=jsonpath='{.endpoints[0].addresses[0]}')
     bash "$REPOSITORY/scripts/blocks" "$REPOSITORY/docs/install.md" egress |
         sed "s|10.0.0.0/28|$api_server/32|" >"$work/egress.yaml"
-    install_release --values "$work/egress.yaml" --set "mesh=$mesh,vault.addr=$POD_VAULT_ADDR" \
-        --set config.vault.tls.required=false,watcher.enabled=true,watcher.namespaces=shop
+    set_up_vault --pod-vault-addr "$POD_VAULT_ADDR" --watcher-namespaces shop
+    install_release --values "$work/egress.yaml" --set "mesh=$mesh,replicaCount=3"
     add_database
 }
 
