@@ -1,4 +1,4 @@
-//! Runs the commands of README.md and of the Vault scripts as written: to install, to install again, and to
+//! Runs the commands of README.md and of the page for a static token as written: to install, to install again, and to
 //! uninstall. Each case starts and ends with an empty cluster and an empty Vault.
 
 use anyhow::{Context as _, Result, ensure};
@@ -10,15 +10,14 @@ use testbed::{Testbed, poll_until};
 use super::{chart_pods, pods};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::IN_VAULT;
-use crate::helpers::pages::{INSTALLATION, other_steps, page, printed_commands, replaced, steps};
+use crate::helpers::pages::{INSTALLATION, other_steps, replaced, steps};
 use crate::helpers::shell::Shell;
 
 /// The last line of the sample application's log starts with this.
 pub(crate) const READ: &str = "hello from Vault";
 pub(crate) const WAIT: &str = "kubectl -n kubernetes-vault rollout status --timeout=120s statefulset/kubernetes-vault";
-/// The next steps are on standard output. Notes about existing objects go to standard error.
-const SETUP: &str = "sh deploy/vault/setup.sh 2> kept";
-pub(crate) const PKI: &str = "sh deploy/vault/pki.sh 2> kept";
+const QUICK_START: &str = "kubectl apply -k deploy/quick-start";
+const QUICK_START_BINDINGS: &str = "kubectl -n kubernetes-vault create configmap kubernetes-vault-quick-start-bindings --from-file=examples/bindings.yaml";
 /// The markers of the commands that uninstall.
 pub(crate) const REMOVE_RELEASE: [&str; 3] = ["before-removal", "remove-release", "remove-rest"];
 pub(crate) const REMOVE_MANIFESTS: [&str; 3] = ["before-removal", "remove-manifests", "remove-rest"];
@@ -32,7 +31,7 @@ testbed::cases! {
     #[pages("README.md", "docs/other-installations.md")]
     #[slow] Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
     #[pages("docs/other-installations.md")]
-    #[slow] Cluster: printed_commands_replace_quick_start_by_production = printed,
+    #[slow] Cluster: production_replaces_the_quick_start = after_quick_start,
     #[pages("docs/other-installations.md")]
     #[slow] Cluster: uninstall_without_a_token_revokes_no_token = no_token,
     #[slow] Cluster: a_pod_shows_why_its_controller_ended = ended,
@@ -75,9 +74,10 @@ async fn nothing_is_left(shell: &Shell) -> Result<()> {
 /// `kind/readme` goes on with the other applications of docs/first-secret.md.
 async fn readme(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
-    shell.all(&steps("README.md", "install")?).await?;
+    let commands = [steps("README.md", "install")?, steps("README.md", "application")?].concat();
+    ensure!(commands.iter().filter(|command| !command.starts_with("CHART=")).count() <= 6, "{commands:#?}");
 
-    let printed = shell.all(&steps("README.md", "application")?).await?;
+    let printed = shell.all(&commands).await?;
     let password = "The password is swordfish";
     ensure!(printed.contains(password), "the pod has no password:\n{printed}");
 
@@ -89,9 +89,10 @@ async fn readme(bed: &Testbed) -> Result<()> {
 
     shell.one("kubectl apply -f $CHART/examples/hello.yaml").await.context("the example is applied again")?;
     shell.one("kubectl delete --cascade=foreground job/hello namespace/shop").await?;
-    shell.one("vault policy delete default.hello && vault policy delete shop.web").await?;
     shell.one("helm uninstall kubernetes-vault -n kubernetes-vault").await?;
     shell.all(&steps(INSTALLATION, "uninstall")?).await?;
+    shell.one("kubectl wait --for=delete --timeout=90s namespace/kubernetes-vault").await?;
+    shell.one("! vault policy read default.hello && vault kv get secret/default/hello").await?;
     nothing_is_left(&shell).await
 }
 
@@ -124,33 +125,29 @@ async fn trial(bed: &Testbed) -> Result<()> {
     uninstall(bed, &shell, &other_steps(&REMOVE_RELEASE)?).await
 }
 
-async fn printed(bed: &Testbed) -> Result<()> {
+/// The trial's commands, without Helm.
+async fn set_up_static_token(shell: &Shell) -> Result<()> {
+    let mut commands = other_steps(&["trial"])?;
+    commands.retain(|command| !command.starts_with("helm "));
+
+    shell.all(&commands).await.map(drop)
+}
+
+async fn after_quick_start(bed: &Testbed) -> Result<()> {
     let (http, https) = (Shell::new(bed, false)?, Shell::new(bed, true)?);
-    let quick_start = printed_commands(&http.one(SETUP).await?);
-    http.all(&quick_start).await?;
+    set_up_static_token(&http).await?;
+    http.all(&[QUICK_START_BINDINGS, QUICK_START].map(str::to_owned)).await?;
     http.one("kubectl -n kubernetes-vault rollout status --timeout=120s deployment/kubernetes-vault").await?;
 
-    let refused = http.one("sh deploy/vault/pki.sh").await.err().context("pki.sh takes a Vault over http")?;
-    ensure!(format!("{refused:#}").contains("needs a Vault that pods reach over https://"), "{refused:#}");
+    // `production` needs a Vault over https, and `init` keeps an existing Secret.
+    https
+        .one(r#"kubectl -n kubernetes-vault patch secret kubernetes-vault -p "stringData: {addr: '$VAULT_ADDR'}""#)
+        .await?;
+    https.all(&other_steps(&["variables", "vault", "secrets", "kustomize"])?).await?;
 
-    let output = https.one(PKI).await?;
-    let serves = "namespaces that start with team-";
-    ensure!(output.contains(serves) && page("deploy/production/configmap.yaml")?.contains("\"~^team-\""), "{output}");
-
-    https.all(&printed_commands(&output)).await?;
-    https.one(WAIT).await?;
-
-    // The quick start again, which keeps both Secrets.
-    let quick_start = printed_commands(&http.one("sh deploy/vault/setup.sh --apply 2> kept").await?);
-    http.all(&quick_start).await?;
-
-    let kept = http.one("cat kept").await?;
-    let is_secret = |line: &str| line.starts_with("Not changed: the Secret ") && line.ends_with("setup.sh --apply");
-    ensure!(kept.lines().count() == 2 && kept.lines().all(is_secret), "a second run says:\n{kept}");
-
+    http.one(QUICK_START).await?;
     https.one("kubectl -n kubernetes-vault delete pod kubernetes-vault-1").await?;
     https.one(WAIT).await.context("a replica of production does not come back beside the quick start")?;
-    https.all(&other_steps(&["variables"])?).await?;
     uninstall(bed, &https, &other_steps(&REMOVE_MANIFESTS)?).await
 }
 
@@ -178,9 +175,7 @@ async fn ended(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let secret = "kubectl -n kubernetes-vault create secret generic kubernetes-vault \
                   --from-literal=addr=\"$VAULT_ADDR\" --from-literal=token=\"$VAULT_TOKEN\"";
-    let bindings = "kubectl -n kubernetes-vault create configmap kubernetes-vault-quick-start-bindings --from-file=examples/bindings.yaml";
-    let apply =
-        ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, bindings, "kubectl apply -k deploy/quick-start"];
+    let apply = ["kubectl apply -f deploy/quick-start/namespace.yaml", secret, QUICK_START_BINDINGS, QUICK_START];
     shell.all(&apply.map(str::to_owned)).await?;
 
     let pods: Api<Pod> = Api::namespaced(bed.client(), "kubernetes-vault");
@@ -209,8 +204,8 @@ async fn lone_service(bed: &Testbed) -> Result<()> {
         sed 's/replicas: 3/replicas: 1/; /^kind: Service$/,/^---/s/run: kubernetes-vault/run: another/' > chart.yaml";
     let secret = "kubectl create secret generic kubernetes-vault \
                   --from-literal=token=\"$(vault token create -role=kubernetes-vault -field=token)\"";
-    let setup = "sh deploy/vault/setup.sh --apply";
-    shell.all(&[setup, chart, secret, "kubectl apply -f chart.yaml"].map(str::to_owned)).await?;
+    set_up_static_token(&shell).await?;
+    shell.all(&[chart, secret, "kubectl apply -f chart.yaml"].map(str::to_owned)).await?;
 
     // The chart's sample expects the controller in another namespace.
     let mut sample = other_steps(&["trial-sample"])?;

@@ -12,7 +12,8 @@ use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{
-    APPLICATIONS, DEVELOPERS, INSTALLATION, MONITORING, RECOVERY, shows, steps, wait_until_shown,
+    APPLICATIONS, DEVELOPERS, INSTALLATION, MONITORING, RECOVERY, delete_value, replaced, shows, steps,
+    wait_until_shown,
 };
 use crate::helpers::shell::Shell;
 
@@ -24,7 +25,7 @@ testbed::cases! {
     #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
     #[pages(
-        INSTALLATION, APPLICATIONS, CERTIFICATES, COMMANDS, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
+        INSTALLATION, APPLICATIONS, CERTIFICATES, COMMANDS, FILE, MONITORING, RECOVERY, SERVICE_ACCOUNT_LOGIN,
         "docs/rotation.md", "docs/several-clusters.md"
     )]
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
@@ -32,10 +33,15 @@ testbed::cases! {
 
 const CERTIFICATES: &str = "docs/authentication.md";
 const COMMANDS: &str = "docs/commands.md";
+const FILE: &str = "docs/installation-file.md";
 const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
 const FIRST_SECRET: &str = "docs/first-secret.md";
 const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
+
+/// A case has one cluster, so this makes the first installation that of another one.
+const TRUST_ANOTHER_CLUSTER: &str = "openssl genpkey -quiet -algorithm RSA | openssl pkey -pubout |
+    vault write auth/kubernetes-vault-jwt/config jwt_validation_pubkeys=-";
 
 /// Runs `case`, and removes what it has installed.
 pub(crate) async fn with_shell(bed: &Testbed, case: impl AsyncFnOnce(&Shell) -> Result<()>) -> Result<()> {
@@ -145,7 +151,10 @@ async fn trial_to_production(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         let port = postgres.port;
         shell.one(&format!("PGHOST={BRIDGE_IP} PGPORT={port} PGUSER={ADMIN} PGPASSWORD={ADMIN_PASSWORD}")).await?;
-        shell.all(&[steps("README.md", "install")?, steps(FIRST_SECRET, "variable-and-file")?].concat()).await?;
+        shell.all(&steps("README.md", "install")?).await?;
+        // Our stand-in for an editor drops comments, so this comes first. Only Helm reads these lines.
+        shell.one("sed -i '/# for a trial/d' values.yaml").await?;
+        shell.all(&steps(FIRST_SECRET, "variable-and-file")?).await?;
         let printed = shell.all(&steps("docs/rotating-credentials.md", "tutorial")?).await?;
         let users: Vec<&str> =
             printed.lines().filter(|line| line.starts_with("logged in as v-kubernet-orders-")).collect();
@@ -153,7 +162,6 @@ async fn trial_to_production(bed: &Testbed) -> Result<()> {
         ensure!(!printed.contains("psql: error"), "{printed}");
         shows("docs/rotating-credentials.md", "output", &printed)?;
 
-        shell.one("sed -i '/# for a trial/d' values.yaml").await?;
         for marker in ["variables", "vault", "install"] {
             shell.all(&steps(INSTALLATION, marker)?).await?;
         }
@@ -191,6 +199,7 @@ async fn second_month(bed: &Testbed) -> Result<()> {
         shell.one("vault token revoke -mode=path auth/kubernetes-vault-jwt/login").await?;
         follow(RECOVERY, "restore-vault").await?;
         certificate(bed, shell).await?;
+        delete_value(shell, "/installation/applications/shop/web", "issue").await?;
         let changed = follow(APPLICATIONS, "change").await?
             + &shell.one("vault policy read shop.web | grep -c pki || true").await?;
         ensure!(changed.ends_with("\n0\n"), "{changed}");
@@ -198,8 +207,7 @@ async fn second_month(bed: &Testbed) -> Result<()> {
 
         follow(INSTALLATION, "remove-release").await?;
         shell.one("kubectl delete namespace shop kubernetes-vault").await?;
-        // Both installations trust the one cluster of this case, so it must say which one it means.
-        shell.one("INSTALLATION=staging").await?;
+        shell.one(TRUST_ANOTHER_CLUSTER).await?;
         compare("docs/several-clusters.md", "second").await?;
         deploy(bed, "~", &json!({}), "echo $PASSWORD").await?;
         wait_for_log(shell, "only-for-staging").await?;
@@ -209,7 +217,7 @@ async fn second_month(bed: &Testbed) -> Result<()> {
     .await
 }
 
-/// From built images to a first application takes at most nine commands, and one run of Helm.
+/// From built images to a first application takes at most seven commands, and one run of Helm.
 async fn install_for_production(bed: &Testbed, shell: &Shell) -> Result<()> {
     let kinds = file(bed, "kinds.yaml", include_str!("../helpers/operator-kinds.yaml"))?;
     bed.kubectl(&["apply", "--server-side", "-f", &kinds]).await?;
@@ -220,7 +228,10 @@ async fn install_for_production(bed: &Testbed, shell: &Shell) -> Result<()> {
         commands.extend(steps(INSTALLATION, marker)?);
     }
     let runs_of_helm = commands.iter().filter(|command| command.starts_with("helm ")).count();
-    ensure!(commands.len() <= 9 && runs_of_helm == 1, "{commands:#?}");
+    ensure!(
+        commands.iter().filter(|command| !command.starts_with("CHART=")).count() <= 7 && runs_of_helm == 1,
+        "{commands:#?}"
+    );
     shows(INSTALLATION, "check-output", &shell.all(&commands).await?)?;
 
     shell
@@ -229,13 +240,15 @@ async fn install_for_production(bed: &Testbed, shell: &Shell) -> Result<()> {
     let printed =
         shell.one("kubectl wait --for=condition=Complete job/hello && kubectl logs job/hello -c hello").await?;
     ensure!(printed.contains("swordfish"), "{printed}");
-    shell.one("kubectl delete job hello && sh $CHART/vault/remove-application.sh --apply default hello").await?;
+    shell.one("kubectl delete job hello").await?;
 
     let printed = shell.all(&steps(COMMANDS, "check-in-pod")?).await?;
     ensure!(printed.contains("0 errors"), "{printed}");
 
-    shell.all(&steps(INSTALLATION, "administrator")?).await?;
-    shell.one("vault policy delete kubernetes-vault-administrator").await.map(drop)
+    let printed = shell.all(&steps(FILE, "administrator")?).await?;
+    let written = shell.one("vault policy read kubernetes-vault-administrator").await?;
+    ensure!(printed.trim() == written.trim(), "`init` prints:\n{printed}\nbut has written:\n{written}");
+    Ok(())
 }
 
 /// The first installation is in the same Vault, so a command with its names would succeed, and change the wrong cluster.
@@ -244,36 +257,40 @@ async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
         vault list auth/kubernetes-vault-jwt/role && vault list kubernetes-vault-pki/certs";
     let first = shell.one(read_first).await?;
 
-    shell.all(&[steps(MONITORING, "certificate")?, steps(MONITORING, "files")?].concat()).await?;
+    let follow = async |page, marker| shell.all(&replaced(steps(page, marker)?, "values.yaml", "staging.yaml")?).await;
+
+    follow(MONITORING, "certificate").await?;
+    shell.all(&steps(MONITORING, "files")?).await?;
     shell.one("vault read -field=certificate staging-pki/cert/ca | diff --ignore-trailing-space - ca.crt").await?;
 
-    shell.one("NAMESPACE=kubernetes-vault").await?;
-    shell.all(&steps(CERTIFICATES, "prometheus")?).await?;
+    shell.all(&replaced(steps(CERTIFICATES, "prometheus")?, "NAME=kubernetes-vault", "NAME=staging")?).await?;
     shell.one("vault read auth/staging-jwt/role/kubernetes-vault-scraper | grep staging-scraper").await?;
     shell.one("vault policy read staging-scraper | grep staging-pki/sign").await?;
 
-    let install = steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?.remove(0);
-    let refusal = shell.one(&format!("! {install}")).await?;
-    ensure!(refusal.contains("values.yaml belongs to the installation kubernetes-vault"), "{refusal}");
+    // The reader forgets to name the second cluster's file.
+    for (page, marker, words) in [
+        (SERVICE_ACCOUNT_LOGIN, "all-applications", "this is not the cluster of values.yaml"),
+        (INSTALLATION, "uninstall", "this is not the cluster of values.yaml"),
+        (INSTALLATION, "install", "this release belongs to the installation staging"),
+    ] {
+        let refusal = shell.one(&format!("! {}", steps(page, marker)?[0])).await?;
+        ensure!(refusal.contains(words), "{marker}: {refusal}");
+    }
 
-    let printed = shell.one(&install.replace("values.yaml", "staging.yaml")).await?;
-    ensure!(printed.contains("  mount: 'staging-jwt'\n") && !printed.contains("kubernetes-vault-jwt"), "{printed}");
+    let init = steps(SERVICE_ACCOUNT_LOGIN, "all-applications")?.remove(0);
+    let init = init.replace("init kubernetes-vault", "init staging").replace("store secret", "store staging-secret");
+    shell.one(&init.replace("values.yaml", "staging.yaml")).await?;
     shell.one("vault policy read staging-applications | grep staging-secret/data/").await?;
 
     let login = "vault write auth/staging-jwt/login role=applications \
         jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
     shell.one(&format!("kubectl -n shop create serviceaccount web; {login}")).await?;
-    shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+    follow(RECOVERY, "disable-entity").await?;
     shell.one(&format!("! {login}")).await?;
 
-    let uninstall = steps(INSTALLATION, "uninstall")?;
-    shell.all(&[steps(INSTALLATION, "remove-release")?, uninstall.clone()].concat()).await?;
+    shell.all(&steps(INSTALLATION, "remove-release")?).await?;
+    follow(INSTALLATION, "uninstall").await?;
     shell.one("! vault auth list | grep ^staging && ! vault secrets list | grep ^staging-pki").await?;
-
-    // With a static token, INSTALLATION names a mount that other systems may use.
-    shell.one("vault auth enable -path=staging approle").await?;
-    shell.all(&uninstall).await?;
-    shell.one("vault read sys/auth/staging").await?;
 
     let after = shell.one(read_first).await?;
     ensure!(after == first, "the first installation had:\n{first}\nand now has:\n{after}");
@@ -313,14 +330,13 @@ async fn monitor(bed: &Testbed, shell: &Shell) -> Result<()> {
 }
 
 async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let allow = "sh $CHART/vault/add-application.sh --apply --issue pki/issue/web shop web";
+    let allow = "add-application values.yaml shop web pki/issue/web";
     let printed = shell.one(allow).await?;
-    ensure!(printed.contains("no mount for pki/issue/web") && !printed.contains("is ready"), "{printed}");
+    ensure!(printed.contains("no mount for pki/issue/web"), "{printed}");
 
     let pki = "vault secrets enable pki && vault write pki/root/generate/internal common_name=root key_type=ec &&
         vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
     shell.one(pki).await?;
-    ensure!(shell.one(allow).await?.contains("is ready"));
 
     let annotations = json!({"pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls"});
     deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;

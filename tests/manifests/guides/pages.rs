@@ -1,4 +1,4 @@
-//! The commands in README.md, docs/ and the Vault scripts, and what none of them may do.
+//! The commands in README.md and docs/, and what none of them may do.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
 use support::paths::repository;
 
-use crate::helpers::pages::{all_steps, is_excerpt, page, printed_commands};
+use crate::helpers::pages::{all_steps, is_excerpt, page};
 
 testbed::cases! {
     #[pages("*")]
@@ -109,7 +109,7 @@ fn named_tests() -> Result<()> {
 fn named_headings() -> Result<()> {
     for (name, headings) in [
         ("operations", &["Lost quorum", "While a cluster forms"][..]),
-        ("other-installations", &["Add an AppRole by hand", "Manifests"]),
+        ("other-installations", &["Add an AppRole by hand", "Manifests", "Uninstall"]),
     ] {
         let text = page(&format!("docs/{name}.md"))?;
         ensure!(headings.iter().all(|heading| text.contains(heading)), "docs/{name}.md lacks one of {headings:?}");
@@ -155,24 +155,17 @@ fn no_harm() -> Result<()> {
     }
 
     let mut pages: Vec<PathBuf> = vec!["README.md".into(), "CONTRIBUTING.md".into()];
-    for directory in ["docs", "docs/contributing", "deploy/vault"] {
+    for directory in ["docs", "docs/contributing"] {
         let entries = std::fs::read_dir(repository().join(directory))?;
         pages.extend(entries.filter_map(|entry| Some(Path::new(directory).join(entry.ok()?.file_name()))));
     }
 
     pages.retain(|name| name.extension().is_some());
-    let variable = Regex::new(r"([^\\])(\$(\w+|\{[^}]*\}))+")?;
     let mut seen = 0;
     for name in pages {
         let path = name.display().to_string();
         let text = page(&path)?;
-        let all = if name.extension().is_some_and(|end| end == "sh") {
-            // As the script prints it: with the script's variables filled in and the reader's variables unescaped.
-            let filled = variable.replace_all(&text, "${1}x").replace("\\$", "$");
-            printed_commands(&filled)
-        } else {
-            all_steps(&path)?.into_iter().chain(quoted(&text)).collect()
-        };
+        let all: Vec<String> = all_steps(&path)?.into_iter().chain(quoted(&text)).collect();
         seen += all.len();
 
         for command in all {

@@ -8,7 +8,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::json;
 use testbed::{Testbed, poll_until};
 
-use super::commands::{PKI, READ, REMOVE_MANIFESTS, uninstall};
+use super::commands::{READ, REMOVE_MANIFESTS, uninstall};
 use crate::helpers::LIMIT;
 use crate::helpers::pages::{other_steps, replaced};
 use crate::helpers::shell::Shell;
@@ -37,27 +37,17 @@ async fn production(bed: &Testbed) -> Result<()> {
 
 async fn installed(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
-    let pki = format!("NAMESPACE={SYSTEM} {PKI}");
-    shell.one("sh deploy/vault/setup.sh").await?;
-    shell.one(&pki).await?;
+    let namespace = format!("NAMESPACE={SYSTEM}");
+    shell.all(&replaced(other_steps(&["variables"])?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
+    shell.all(&other_steps(&["vault"])?).await?;
 
-    // Both scripts can run again in any order: neither revokes what the other has granted.
-    let output = shell.one("sh deploy/vault/setup.sh").await?;
-    ensure!(output.ends_with("\n  sh deploy/vault/pki.sh\n"), "{output}");
-
-    let output = shell.one(&pki).await?;
-    ensure!(output.contains(&format!("kubernetes-vault manifests production --namespace={SYSTEM}")), "{output}");
-
-    // Replicas of another installation would be refused certificates for its names, so it needs its own PKI role.
-    let refused = shell.one("sh deploy/vault/pki.sh").await.err().context("two installations share a PKI role")?;
-    ensure!(format!("{refused:#}").contains("lacks kubernetes-vault://kubernetes-vault/"), "{refused:#}");
+    // A second run finds nothing to change.
+    shell.all(&replaced(other_steps(&["vault"])?, " --yes", "")?).await?;
 
     fail_to_log_in(bed).await?;
     let own = "kubernetes-vault manifests production";
     shell.one(&format!("{own} --namespace={SYSTEM} --watch-namespace='~^team-' > kubernetes-vault.yaml")).await?;
 
-    let namespace = format!("NAMESPACE={SYSTEM}");
-    shell.all(&replaced(other_steps(&["variables"])?, "NAMESPACE=kubernetes-vault", &namespace)?).await?;
     shell.all(&other_steps(&["secrets"])?).await?;
     // The page's commands keep the user's own bindings.
     let bindings = "--from-literal=own.yaml='bindings: [{name: a, approles: [sample-app], namespaces: [team-a]}]'";

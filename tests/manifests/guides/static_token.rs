@@ -26,7 +26,8 @@ async fn follow(bed: &Testbed, shell: &Shell, tool: &str, monitoring: &[String])
     let install: Vec<String> = install.iter().map(|command| command.replace(" --logs", "")).collect();
     let printed = shell.all(&install).await?;
     shows(OTHER, "sample-output", &printed)?;
-    shell.all(&replaced(steps(MONITORING, "certificate")?, "sh $CHART", "INSTALLATION=approle sh $CHART")?).await?;
+    shell.all(&steps(MONITORING, "certificate")?).await?;
+    shell.one("kubectl -n kubernetes-vault get secret kubernetes-vault-scraper").await?;
     shell.all(monitoring).await?;
     shell.one("kubectl -n kubernetes-vault get servicemonitor,prometheusrule kubernetes-vault").await?;
     Ok(printed)

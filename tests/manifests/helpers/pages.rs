@@ -1,9 +1,10 @@
-//! Reads the commands of README.md, of docs/ and of a script's output, and compares the output that a page shows.
+//! Reads the commands of README.md and of docs/, and compares the output that a page shows.
 
 use std::sync::LazyLock;
 
 use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
+use serde_json::Value;
 use support::pages::{block, shell_blocks};
 use support::paths::repository;
 use testbed::poll_until;
@@ -54,18 +55,19 @@ pub(crate) fn all_steps(page: &str) -> Result<Vec<String>> {
     Ok(commands(shell_blocks(page)?.lines()))
 }
 
-/// For a case that has installed the chart with its own options: writes the file that the pages expect.
-pub(crate) const WRITE_VALUES: &str = "helm get values kubernetes-vault -n kubernetes-vault -o yaml > values.yaml";
-
 /// Replaces a placeholder in the page's commands.
 pub(crate) fn replaced(commands: Vec<String>, text: &str, by: &str) -> Result<Vec<String>> {
     ensure!(commands.iter().any(|command| command.contains(text)), "the page does not say {text}");
     Ok(commands.into_iter().map(|command| command.replace(text, by)).collect())
 }
 
-/// The commands in a script's output, indented by two.
-pub(crate) fn printed_commands(printed: &str) -> Vec<String> {
-    commands(printed.lines().filter(|line| line.starts_with("  ")))
+/// Deletes a key in `values.yaml`, where a page tells its reader to. `parent` is a JSON pointer.
+pub(crate) async fn delete_value(shell: &Shell, parent: &str, key: &str) -> Result<()> {
+    let mut values: Value = serde_yaml::from_str(&shell.one("cat values.yaml").await?)?;
+    let deleted = values.pointer_mut(parent).and_then(|parent| parent.as_object_mut()?.remove(key));
+    ensure!(deleted.is_some(), "values.yaml has no {parent}/{key}");
+
+    shell.one(&format!("cat > values.yaml <<'EOF'\n{}EOF", serde_yaml::to_string(&values)?)).await.map(drop)
 }
 
 /// Checks that `printed` contains the output that the page shows after this marker.

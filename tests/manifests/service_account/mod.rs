@@ -11,7 +11,7 @@ use testbed::{Image, Testbed, poll_until};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{RECOVERY, page, steps};
+use crate::helpers::pages::{RECOVERY, delete_value, page, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
@@ -215,12 +215,14 @@ async fn errors(bed: &Testbed) -> Result<()> {
 
 async fn own_path(bed: &Testbed) -> Result<()> {
     with_existing_vault(bed, async |shell| {
+        delete_value(shell, "", "serviceAccountLogin").await?;
+        let commands = steps(PAGE, "all-applications")?;
+
         shell.one("vault secrets enable -path=secret -version=1 kv").await?;
-        let refusal = shell.one("! sh deploy/vault/install.sh --service-account-login").await?;
+        let refusal = shell.one(&format!("! {}", commands[0])).await?;
         ensure!(refusal.contains("needs KV version 2"), "{refusal}");
 
         shell.one("vault secrets disable secret").await?;
-        let commands = steps(PAGE, "all-applications")?;
         // A second run finds nothing to change.
         shell.all(&[&commands[..1], &commands].concat()).await?;
         wait_for_policy(bed, "kubernetes-vault-applications").await?;

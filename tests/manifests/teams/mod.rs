@@ -9,7 +9,7 @@ use testbed::{Testbed, poll_until};
 use crate::guides::manual::start_and_change;
 use crate::helpers::LIMIT;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{DEVELOPERS, INSTALLATION, steps};
+use crate::helpers::pages::{DEVELOPERS, INSTALLATION, delete_value, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
@@ -230,13 +230,13 @@ async fn restart_on_a_change(team: &Team, login: Login) -> Result<()> {
 /// The other team's name starts with that of the removed team.
 async fn remove_team(administrator: &Shell, team: &Team, other: &Team, login: Login) -> Result<()> {
     let name = team.name;
+    delete_value(administrator, "/installation/teams", name).await?;
     follow(administrator, "remove").await?;
     administrator
         .one(&format!("kubectl wait --for=delete namespace/{name} namespace/{name}--pr-7 --timeout=90s"))
         .await?;
 
     if login == Login::AppRole {
-        administrator.one(&format!("sed -i '/^  {name}--previews:/,+5d' values.yaml")).await?;
         administrator.all(&steps(INSTALLATION, "install")?).await?;
     }
 
