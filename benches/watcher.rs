@@ -23,12 +23,11 @@ const POLLING: Duration = Duration::from_secs(30);
 /// For the start of all pods on two cores.
 const LIMIT: Duration = Duration::from_secs(600);
 
-const INSTALL: &str = r#"chart=charts/kubernetes-vault && kubectl create namespace shop &&
-    sh $chart/vault/install.sh --apply --service-account-login --watcher && vault kv put secret/shop/default password=1 &&
-    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --values $chart/values/no-controller.yaml \
-      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" \
-      --set watcher.enabled=true,watcher.namespaces=shop,watcher.refresh=true \
-      --set serviceAccountLogin.mount=kubernetes-vault-jwt,serviceAccountLogin.audience=kubernetes-vault-applications &&
+const INSTALL: &str = r#"kubectl create namespace shop &&
+    kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --no-controller &&
+    echo 'watcher: {enabled: true, namespaces: [shop], refresh: true}' | add-values values.yaml &&
+    kubernetes-vault apply values.yaml --yes && vault kv put secret/shop/default password=1 &&
+    helm install kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --create-namespace --values values.yaml &&
     kubectl -n kubernetes-vault rollout status deployment/kubernetes-vault-watcher"#;
 
 struct Run<'a> {

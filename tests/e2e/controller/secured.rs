@@ -1,4 +1,4 @@
-//! Runs the examples of docs/authentication.md: their scripts, with the configurations of `deploy/`.
+//! Runs the examples of docs/authentication.md: their commands, with the configurations of `deploy/`.
 //!
 //! Only the namespace and the CA of Vault's certificate differ. The first example gets that CA as the file that it
 //! names; in the second, the PKI mount already has it.
@@ -11,7 +11,7 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::replicas::Replicas;
 use support::installation::setup::Plan;
 use support::pages::block;
-use support::paths::repository;
+use support::programs;
 use tokio::process::Command;
 
 use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
@@ -20,6 +20,8 @@ use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 const PAGE: &str = "docs/authentication.md";
 const PRODUCTION: &str = include_str!("../../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../../deploy/vault/pki.hcl");
+const SET_UP: &str = r#""$CLIENT" init approle --context testbed --store secret --namespace "$NAMESPACE" --yes \
+    --static-token --pki-mount pki --use-existing-pki"#;
 
 testbed::cases! {
     #[slow] Breakable: the_example_with_an_external_ca_works,
@@ -62,9 +64,7 @@ async fn the_example_with_vault_as_the_ca_works(cluster: Arc<Cluster>) -> Result
         .run("vault secrets enable -max-lease-ttl=87600h pki; vault write pki/config/ca pem_bundle=@bundle.pem")
         .await?;
 
-    for script in ["setup.sh", "pki.sh --use-existing-mount"] {
-        operator.run(&format!(r#"sh "$REPOSITORY"/deploy/vault/{script}"#)).await?;
-    }
+    operator.run(SET_UP).await?;
 
     operator.run(&block(PAGE, "vault-ca")?).await?;
     let mut plan = Plan { rules: format!("\n{PKI_POLICY}\n"), ..configured(name, PRODUCTION)? };
@@ -102,6 +102,7 @@ struct Operator {
     folder: PathBuf,
     address: String,
     client: PathBuf,
+    kubeconfig: PathBuf,
 }
 
 impl Operator {
@@ -113,7 +114,7 @@ impl Operator {
 
         let vault = bed.vault()?;
         let client = vault.program().parent().map(Path::to_path_buf).context("Vault's program is nowhere")?;
-        Ok(Self { name, folder, address: vault.address().to_owned(), client })
+        Ok(Self { name, folder, address: vault.address().to_owned(), client, kubeconfig: bed.kubeconfig().into() })
     }
 
     async fn run(&self, commands: &str) -> Result<()> {
@@ -124,7 +125,8 @@ impl Operator {
             .env("PATH", path)
             .env("NAMESPACE", format!("{}-system", self.name))
             .env("HOME", &self.folder)
-            .env("REPOSITORY", repository())
+            .env("CLIENT", programs::client()?)
+            .env("KUBECONFIG", &self.kubeconfig)
             .env("VAULT_ADDR", &self.address)
             .env("VAULT_TOKEN", testbed::ROOT_TOKEN)
             .env("VAULT_CACERT", self.folder.join("vault-ca.pem"))

@@ -35,12 +35,12 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
     with_installation(bed, async |shell| {
         shell.one(CREATE_CAS).await?;
         let mut lines = "trust.p12=pki/cert/ca_chain#certificate encode=pkcs12\n".to_owned();
-        let mut add = "sh $chart/vault/add-application.sh --apply rotation default".to_owned();
+        let mut add = "add-application values.yaml rotation default".to_owned();
         for (name, key, parameters) in KEYS {
             shell.one(&format!("vault write pki/roles/{name} allow_any_name=true ttl=1h key_type={key}")).await?;
             let source = format!("pki/issue/{name}?common_name=web{parameters}");
             lines += &format!("{name}/={source} format=tls\n{name}.p12={source} format=pkcs12\n");
-            add += &format!(" --issue pki/issue/{name}");
+            add += &format!(" pki/issue/{name}");
         }
 
         shell.one(&add).await?;

@@ -98,7 +98,9 @@ fn scraper_secret() -> Result<()> {
 async fn signed(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     shell.one("NAMESPACE=kubernetes-vault; kubectl create namespace $NAMESPACE").await?;
-    shell.one("sh deploy/vault/install.sh --apply").await?;
+    shell
+        .one(r#"kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes"#)
+        .await?;
     shell.all(&steps("docs/authentication.md", "prometheus")?).await?;
 
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));

@@ -114,7 +114,10 @@ fn unsafe_values() -> Result<()> {
         (&format!("{NO_CONTROLLER},vault.addr=http://vault"), "tls: {required: false}"),
         (&format!("{NO_CONTROLLER},injection.env[0].name=VAULT_ADDR,injection.env[0].value=HTTP://a"), "Use https://"),
         ("config.vault.tls.vaultCABackends={pki}", "needs caFingerprint"),
-        ("config.vault.approleMount=approle,config.vault.kubernetesAuth.mount=staging-jwt", "  name: \"staging\""),
+        (
+            "config.vault.approleMount=approle,config.vault.kubernetesAuth.mount=staging-jwt",
+            "kubernetes-vault init staging --context",
+        ),
         (&format!("{NO_CONTROLLER},watcher.enabled=true,watcher.namespaces=a"), "watcher.vault.mount"),
         ("injection.validation.enabled=false", "set both to true"),
         ("injection.image.tag=0.9.0", "injection.image.tag names an image"),

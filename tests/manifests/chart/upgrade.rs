@@ -57,7 +57,7 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ];
         let upgraded = if files == ["recommended"] {
             refused.push((with(&upgrade, in_chart(".")).await?, "no such file"));
-            refused.push((with(&upgrade, Vec::new()).await?, "installation:\n  name: \"kubernetes-vault\""));
+            refused.push((with(&upgrade, Vec::new()).await?, "kubernetes-vault init kubernetes-vault --context"));
             with(&[&upgrade[..], &[NAME]].concat(), Vec::new()).await?
         } else {
             with(&upgrade, in_chart(".")).await?

@@ -27,15 +27,24 @@ pub(super) const SECOND_PASSWORD: &str = "second-password";
 /// No lease expires during the test.
 const LEASE_SECONDS: u64 = 3600;
 
-/// The variables `chart` and `values` depend on the release and the profile.
-const INSTALL: &str = r#"sh "$chart/vault/install.sh" --apply --service-account-login &&
+/// The variables `chart` and `values` depend on the release and the profile. A chart with scripts is set up by them. Helm
+/// does not get the file of `init`, because both releases must have the same values.
+const INSTALL: &str = r#"if [ -d "$chart/vault" ]; then
+      sh "$chart/vault/install.sh" --apply --service-account-login
+    else
+      kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --service-account-login
+    fi &&
     helm install kubernetes-vault "$chart" -n kubernetes-vault --create-namespace --wait "${values[@]}" \
       --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT""#;
 
 const ADD_APPLICATION: &str = r#"kubectl create namespace shop &&
     kubectl -n shop create configmap vault --from-literal=addr="$VAULT_ADDR" --from-file=ca="$VAULT_CACERT" &&
-    sh "$chart/vault/add-application.sh" --apply --read database/creds/app --read secret/shop/trust \
-      --issue pki/issue/web shop default &&
+    if [ -d "$chart/vault" ]; then
+      sh "$chart/vault/add-application.sh" --apply --read database/creds/app --read secret/shop/trust \
+        --issue pki/issue/web shop default
+    else
+      add-application values.yaml shop default database/creds/app secret/shop/trust pki/issue/web
+    fi &&
     vault policy read shop.default | vault policy write kubernetes-vault-applications -"#;
 
 pub(super) struct Release {

@@ -22,9 +22,10 @@ testbed::cases! {
 }
 
 const PEER_ROLE: &str = "kubernetes-vault-pki/roles/kubernetes-vault-peer";
-const SET_UP: &str = "chart=charts/kubernetes-vault && sh $chart/vault/install.sh --apply";
-const INSTALL: &str = "helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace \
-                       --set=installation.name=kubernetes-vault --values $chart/values/trial.yaml --set replicaCount=1";
+const SET_UP: &str =
+    r#"kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --trial"#;
+const INSTALL: &str =
+    "helm install kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --create-namespace --values values.yaml";
 const ROLLOUT: &str = "kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault";
 const SEALED: &str = "HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\ncontent-length: 30\r\n\
                       connection: close\r\n\r\n{\"errors\":[\"Vault is sealed\"]}";
@@ -40,7 +41,7 @@ async fn sealed_nodes(bed: &Testbed) -> Result<()> {
 
     let shell = Shell::new(bed, false)?;
     let result = async {
-        shell.one(&format!("{SET_UP} && {INSTALL} --set vault.addr=http://nodes:{port}")).await?;
+        shell.one(&format!("{SET_UP} --pod-vault-addr http://nodes:{port} && {INSTALL}")).await?;
         bed.kubectl(&["-n=kubernetes-vault", "patch", "statefulset/kubernetes-vault", "-p", &patch.to_string()])
             .await?;
         bed.kubectl(&["-n=kubernetes-vault", "delete", "pods", "--all"]).await?;
@@ -76,7 +77,7 @@ async fn expired_certificate(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let result = async {
         shell.one(&format!("{SET_UP} && vault patch {PEER_ROLE} ttl=15s max_ttl=15s")).await?;
-        shell.one(&format!("{INSTALL} --set vault.addr=$VAULT_ADDR && {ROLLOUT} && vault delete {PEER_ROLE}")).await?;
+        shell.one(&format!("{INSTALL} && {ROLLOUT} && vault delete {PEER_ROLE}")).await?;
         for command in ["status", "check"] {
             wait_for_failure(&shell, command, "refuse the certificate of this replica: it expired").await?;
         }
@@ -93,7 +94,7 @@ async fn unverifiable_tokens(bed: &Testbed) -> Result<()> {
 
     shell.one(&format!("{SET_UP} && kubectl delete clusterrolebinding {KEYS}")).await?;
     let is_unready = async {
-        shell.one(&format!("{INSTALL} --set vault.addr=$VAULT_ADDR,rbac.tokenReview=false")).await?;
+        shell.one(&format!("{INSTALL} --set rbac.tokenReview=false")).await?;
         poll_until("the cause in the log", LIMIT, || async {
             let log = shell.one("kubectl -n kubernetes-vault logs kubernetes-vault-0").await.unwrap_or_default();
             Ok(log.contains("no pod could authenticate").then_some(()))

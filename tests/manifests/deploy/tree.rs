@@ -14,7 +14,7 @@ use crate::helpers::clusters::{DOCUMENTED, deploy, printed, run};
 use crate::helpers::helm::chart;
 
 const HOW: &str = "update it with\n\n    make generate\n";
-/// Maintained by hand: Vault's scripts and policies, the Terraform module, the Kustomize components, the applications'
+/// Maintained by hand: Vault's policies, the Terraform module, the Kustomize components, the applications'
 /// NetworkPolicy, and the sources of the dashboard and the alerts.
 const BY_HAND: [&str; 9] = [
     "vault",
@@ -28,8 +28,7 @@ const BY_HAND: [&str; 9] = [
     "monitoring/watcher-rules-test.yaml",
 ];
 
-/// Paths from `deploy/`, and their copies in the chart, which also has all of `vault/` and the policies. Flux drops
-/// symbolic links.
+/// Paths from `deploy/`, and their copies in the chart, which also has the policies. Flux drops symbolic links.
 const COPIES: [(&str, &str); 4] = [
     ("monitoring/dashboard.json", "monitoring/dashboard.json"),
     ("monitoring/rules.yaml", "monitoring/rules.yaml"),
@@ -69,28 +68,23 @@ fn same_tree() -> Result<()> {
 }
 
 fn same_copies() -> Result<()> {
-    let scripts: Vec<String> =
-        files(&deploy().join("vault"))?.into_keys().map(|name| format!("vault/{name}")).collect();
-
     let policies: Vec<(String, String)> = files(&deploy().join(POLICIES))?
         .into_keys()
         .map(|name| (format!("{POLICIES}/{name}"), format!("injection/{name}")))
         .collect();
     let policies = policies.iter().map(|(source, copy)| (source.as_str(), copy.as_str()));
-    for (source, copy) in scripts.iter().map(|name| (name.as_str(), name.as_str())).chain(policies).chain(COPIES) {
+    for (source, copy) in policies.chain(COPIES) {
         same_copy(&deploy().join(source), copy)?;
     }
 
     let root = chart().canonicalize()?;
     for name in files(&root)?.into_keys() {
         ensure!(root.join(&name).canonicalize()? == root.join(&name), "the chart's {name} is behind a symbolic link");
-        ensure!(!name.starts_with("vault/") || scripts.contains(&name), "delete the chart's {name}: deploy/ has none");
     }
 
     Ok(())
 }
 
-/// The files below `directory`, by relative path.
 fn same_copy(source: &Path, copy: &str) -> Result<()> {
     let path = chart().join(copy);
     if std::env::var_os(UPDATE).is_some() {

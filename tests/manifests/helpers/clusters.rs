@@ -62,8 +62,8 @@ pub(crate) const DOCUMENTED: [(&str, &[&str]); 11] = [
     ("sample-app/wrapped-secret-id", &["sample-app", "--mode=wrapped-secret-id"]),
 ];
 
-/// What our scripts and manifests create, apart from namespaces.
-pub(crate) const IN_VAULT: [&str; 13] = [
+/// What the client creates for the manual's installations, apart from the objects of applications and teams.
+pub(crate) const IN_VAULT: [&str; 15] = [
     "sys/auth/approle",
     "sys/mounts/pki",
     "sys/mounts/secret",
@@ -77,11 +77,17 @@ pub(crate) const IN_VAULT: [&str; 13] = [
     "sys/policies/acl/kubernetes-vault-controller",
     "sys/policies/acl/kubernetes-vault-applications",
     "sys/policies/acl/kubernetes-vault-watcher",
+    "sys/policies/acl/kubernetes-vault-administrator",
+    "sys/policies/acl/approle-administrator",
 ];
+/// The manual's second installation, and its store.
+const OF_STAGING: [&str; 4] =
+    ["sys/auth/staging", "sys/auth/staging-jwt", "sys/mounts/staging-pki", "sys/mounts/staging-secret"];
 const IN_CLUSTER: &str = "kubectl delete --ignore-not-found namespace kubernetes-vault team-a vault-system &&
     kubectl delete --ignore-not-found -k deploy/production &&
     kubernetes-vault manifests production --namespace=vault-system | kubectl delete --ignore-not-found -f - &&
     kubectl delete configmaps --all-namespaces --field-selector metadata.name=kubernetes-vault-role-ids &&
+    kubectl delete configmaps --all-namespaces --selector kubernetes-vault/installation &&
     kubectl -n default delete --ignore-not-found deployment/sample-app secret/sample-app";
 
 pub(crate) async fn start_api_server() -> Result<Testbed> {
@@ -96,9 +102,17 @@ pub(crate) async fn empty(bed: &Testbed) -> Result<()> {
     remove_policies(bed).await?;
     let Ok(vault) = bed.vault() else { return Ok(()) };
 
-    for path in IN_VAULT {
+    for path in IN_VAULT.into_iter().chain(OF_STAGING) {
         vault.delete(path).await?;
     }
+
+    // The policy of an application is NAMESPACE.NAME. The client refuses one that it finds without its role.
+    for name in vault.list("sys/policies/acl").await? {
+        if name.contains('.') || name.starts_with("staging") {
+            vault.delete(&format!("sys/policies/acl/{name}")).await?;
+        }
+    }
+
     Shell::new(bed, false)?.one(IN_CLUSTER).await.map(drop)
 }
 

@@ -55,8 +55,9 @@ async fn shell_with_chart(bed: &Testbed) -> Result<Shell> {
 async fn first_attempt(bed: &Testbed) -> Result<()> {
     let shell = shell_with_chart(bed).await?;
     let result = async {
-        Shell::new(bed, true)?.all(&steps("README.md", "install")?).await?;
-        shell.one("kubectl create namespace shop && sh charts/kubernetes-vault/vault/add-application.sh --apply shop blog").await?;
+        let administrator = Shell::new(bed, true)?;
+        administrator.all(&steps("README.md", "install")?).await?;
+        administrator.one("kubectl create namespace shop && add-application values.yaml shop blog").await?;
         shell.one(&format!("vault kv put secret/shop/blog admin=one root=two 'database={PASSWORD}'")).await?;
         recipes::least_privileges(&shell).await?;
         recipes::keys_exist(bed, &shell).await?;

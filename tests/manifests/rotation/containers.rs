@@ -40,16 +40,22 @@ pub(super) async fn recover(bed: &Testbed) -> Result<()> {
     result.await.and(bed.vault()?.delete("sys/mounts/database").await)
 }
 
+/// Both logins may read the role.
 pub(crate) async fn add_static_role(shell: &Shell, postgres: &Postgres) -> Result<()> {
+    create_static_role(shell, postgres).await?;
+
+    let commands = "add-application values.yaml rotation default database/creds/app database/static-creds/fixed &&
+        vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt \
+          token_policies=kubernetes-vault-applications,rotation.default";
+    shell.one(commands).await.map(drop)
+}
+
+pub(crate) async fn create_static_role(shell: &Shell, postgres: &Postgres) -> Result<()> {
     let psql = postgres.programs.join("psql");
     let commands = format!(
         "PGPASSWORD={ADMIN_PASSWORD} {} -h {BRIDGE_IP} -p {} -U {ADMIN} postgres -c 'CREATE ROLE fixed LOGIN' &&
         vault write database/config/postgres allowed_roles=app,fixed &&
-        vault write database/static-roles/fixed db_name=postgres username=fixed rotation_period=24h &&
-        sh charts/kubernetes-vault/vault/add-application.sh --apply --read database/creds/app \
-          --read database/static-creds/fixed rotation default &&
-        vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt \
-          token_policies=kubernetes-vault-applications,rotation.default",
+        vault write database/static-roles/fixed db_name=postgres username=fixed rotation_period=24h",
         psql.display(),
         postgres.port,
     );

@@ -44,18 +44,15 @@ pub(crate) async fn with_installation(bed: &Testbed, case: impl AsyncFnOnce(&She
     let result = result.await;
 
     bed.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found"]).await?;
-    bed.vault()?.delete("sys/policies/acl/rotation.default").await?;
     result.and(remove_release(bed).await)
 }
 
 const INSTALL: &str = r#"chart=charts/kubernetes-vault &&
-    sh $chart/vault/install.sh --apply --service-account-login &&
-    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --set=installation.name=kubernetes-vault \
-      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" --set restarts.enabled=true,restarts.interval=5s \
-      --set-json 'serviceAccountLogin={"enabled": true, "mount": "kubernetes-vault-jwt", "rolesHaveAudience": true,
-        "audience": "kubernetes-vault-applications"}' &&
+    kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --service-account-login &&
+    echo 'restarts: {interval: 5s}' | add-values values.yaml &&
+    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --values values.yaml &&
     kubectl create namespace rotation &&
-    sh $chart/vault/add-application.sh --apply --read database/creds/app rotation default &&
+    add-application values.yaml rotation default database/creds/app &&
     vault kv put secret/rotation/default colour=red &&
     kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault"#;
 

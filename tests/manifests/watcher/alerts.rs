@@ -30,8 +30,7 @@ const UPGRADE: &str = "helm upgrade kubernetes-vault charts/kubernetes-vault -n 
 const ADD_SECRETS: &str = "vault kv put secret/of-others password=first &&
     vault secrets enable -path=later kv-v2 && until vault kv put later/a password=first; do :; done &&
     openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=a -days 1 | vault kv put secret/rotation/default/tls crt=- &&
-    sh charts/kubernetes-vault/vault/add-application.sh --apply --read database/creds/app --read short/creds/app \
-      --read later/data/a rotation default";
+    add-application values.yaml rotation default database/creds/app short/creds/app later/a";
 
 const REFUSING_POLICY: &str = "
 apiVersion: admissionregistration.k8s.io/v1
@@ -160,11 +159,11 @@ async fn check_remedies(shell: &Shell) -> Result<()> {
     ensure!(page.contains(r#"matchers: [evidence="version", "#), "the page has no route for such alerts");
 
     let log = shell.one(&format!("kubectl -n kubernetes-vault logs deployment/{NAME}")).await?;
-    ensure!(log.contains("run install.sh --apply --watcher") && log.contains("no-updates"), "{log}");
+    ensure!(log.contains("run `kubernetes-vault apply FILE --yes`") && log.contains("no-updates"), "{log}");
 
     let printed = shell.one(&format!("! kubernetes-vault secrets -n {NAMESPACE} -l app=misspelt-label")).await?;
     ensure!(
-        printed.contains("vault-approle asks for rotation.typo") && printed.contains("add-application.sh"),
+        printed.contains("vault-approle asks for rotation.typo") && printed.contains("installation.applications"),
         "{printed}"
     );
     Ok(())

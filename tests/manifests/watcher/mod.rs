@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::pages::{WRITE_VALUES, replaced, steps};
+use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, STAY, template, workload};
 
@@ -35,7 +35,6 @@ testbed::cases! {
 
 /// Follows the page for an existing installation.
 async fn install(shell: &Shell) -> Result<()> {
-    shell.one(WRITE_VALUES).await?;
     let commands = [replaced(steps(PAGE, "install")?, "shop", NAMESPACE)?, steps(PAGE, "refresh")?].concat();
 
     // One case has no controller, and the file has all values.

@@ -10,19 +10,23 @@ use testbed::Testbed;
 use super::{NAME, address, deployment, install, metric, wait_for_metric};
 use crate::helpers::helm::remove_release;
 use crate::helpers::shell::Shell;
-use crate::rotation::containers::add_static_role;
+use crate::rotation::containers::create_static_role;
 use crate::rotation::{NAMESPACE, SECRET, apply, list};
 
 const PATCHED: &[&str] = &[r#"result="patched""#];
 const OUTDATED: &[&str] = &[r#"state="outdated""#];
 
-const INSTALL: &str = r#"chart=charts/kubernetes-vault &&
-    sh $chart/vault/install.sh --apply --service-account-login && vault secrets enable -path=old kv &&
-    helm install kubernetes-vault $chart -n kubernetes-vault --create-namespace --values $chart/values/no-controller.yaml \
-      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" --set 'watcher.refreshSelector=app!=excluded' \
-      --set serviceAccountLogin.mount=kubernetes-vault-jwt,serviceAccountLogin.audience=kubernetes-vault-applications &&
+const INSTALL: &str = r#"kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --no-controller &&
+    echo 'watcher: {refreshSelector: app!=excluded}' | add-values values.yaml && vault secrets enable -path=old kv &&
+    helm install kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --create-namespace --values values.yaml &&
     kubectl create namespace rotation && vault kv put secret/rotation/default password=first &&
     vault kv put secret/rotation/default/other password=first && vault kv put old/subkeys/a password=first"#;
+
+/// Each `apply` would undo the change of a role that it manages.
+const ALLOW_DATABASE: &str = r#"role=auth/kubernetes-vault-jwt/role/applications &&
+    echo "installation: {unmanaged: [$role]}" | add-values values.yaml &&
+    echo 'path "database/*" { capabilities = ["read"] }' | vault policy write rotation.default - &&
+    vault write $role role_type=jwt token_policies=kubernetes-vault-applications,rotation.default"#;
 
 const LOG_IN: &str = r#"WATCHER=$(kubectl -n kubernetes-vault create token kubernetes-vault-watcher --audience=kubernetes-vault-login |
     vault write -field=token auth/kubernetes-vault-jwt/login role=kubernetes-vault-watcher jwt=-)"#;
@@ -35,7 +39,8 @@ pub(super) async fn exactly_once(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, true)?;
     let result = async {
         shell.one(INSTALL).await?;
-        add_static_role(&shell, &postgres).await?;
+        create_static_role(&shell, &postgres).await?;
+        shell.one(ALLOW_DATABASE).await?;
         install(&shell).await?;
         check_policy_in_vault(&shell).await?;
 
@@ -50,7 +55,7 @@ pub(super) async fn exactly_once(bed: &Testbed) -> Result<()> {
     let result = Box::pin(result).await;
 
     bed.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found"]).await?;
-    for path in ["mounts/database", "mounts/old", "mounts/later", "policies/acl/rotation.default"] {
+    for path in ["mounts/database", "mounts/old", "mounts/later"] {
         vault.delete(&format!("sys/{path}")).await?;
     }
     result.and(remove_release(bed).await)
@@ -97,10 +102,14 @@ async fn check_policy_in_vault(shell: &Shell) -> Result<()> {
         ensure!(printed.contains("permission denied"), "{path}: {printed}");
     }
 
-    let script = "sh charts/kubernetes-vault/vault/install.sh --watcher";
+    let apply = "kubernetes-vault apply values.yaml";
     let policy = "vault policy read kubernetes-vault-watcher";
-    shell.one(&format!("vault secrets enable -path=later kv-v2 && {script} && ! {policy} | grep later/")).await?;
-    shell.one(&format!("{script} --apply && {policy} | grep later/subkeys/")).await.map(drop)
+    shell
+        .one(&format!(
+            "vault secrets enable -path=later kv-v2 && {{ {apply}; [ $? = 4 ]; }} && ! {policy} | grep later/"
+        ))
+        .await?;
+    shell.one(&format!("{apply} --yes && {policy} | grep later/subkeys/")).await.map(drop)
 }
 
 async fn patches_old_sidecars(bed: &Testbed, shell: &Shell) -> Result<()> {

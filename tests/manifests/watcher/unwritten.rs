@@ -12,8 +12,7 @@ use crate::rotation::{NAMESPACE, SECRET, apply, list, wait_for_event, with_insta
 /// Each workload has its path, and its state in the metrics and in `secrets`. Both states have an alert.
 const WORKLOADS: [[&str; 3]; 2] = [["kv1", "old/db", "failing"], ["kv2", "secret/rotation/default/db", "outdated"]];
 
-const ADD_STORE: &str = "vault secrets enable -path=old kv &&
-    sh charts/kubernetes-vault/vault/add-application.sh --apply --read old/db rotation default";
+const ADD_STORE: &str = "vault secrets enable -path=old kv && add-application values.yaml rotation default old/db";
 
 pub(super) async fn stops_the_restart(bed: &Testbed) -> Result<()> {
     let result = with_installation(bed, async |shell| {

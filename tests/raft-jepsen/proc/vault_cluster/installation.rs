@@ -24,18 +24,17 @@ const MAX_TTL: u64 = 86_400;
 /// A kubelet takes a minute, which the case `sidecars` has too.
 const VOLUME_REFRESH: Duration = Duration::from_secs(2);
 
+/// The file gets only the first of Vault's CAs. The two roles get short periods, which an `apply` must not undo.
 const INSTALL: &str = r#"CHART=target/images/kubernetes-vault &&
-    sh $CHART/vault/install.sh --apply --service-account-login &&
-    helm install kubernetes-vault $CHART -n kubernetes-vault --create-namespace \
-      --set=installation.name=kubernetes-vault --values $CHART/values/trial.yaml \
-      --set vault.addr="$VAULT_ADDR" --set-file vault.caCert=vault-ca.crt --set restarts.enabled=true,restarts.interval=5s \
-      --set-json 'serviceAccountLogin={"enabled": true, "mount": "kubernetes-vault-jwt", "rolesHaveAudience": true,
-        "audience": "kubernetes-vault-applications", "caConfigMap": {"name": "vault-ca"}}' \
-      ${VAULT_NAMESPACE:+--set config.vault.namespace=$VAULT_NAMESPACE \
-        --set "injection.env[0].name=VAULT_NAMESPACE,injection.env[0].value=$VAULT_NAMESPACE"} &&
+    VAULT_CACERT=vault-ca.crt kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret \
+      --file values.yaml --trial --service-account-login --yes &&
+    echo '{restarts: {interval: 5s}, serviceAccountLogin: {caConfigMap: {name: vault-ca}}}' | add-values values.yaml &&
+    helm install kubernetes-vault $CHART -n kubernetes-vault --create-namespace --values values.yaml &&
     kubectl create namespace shop &&
     kubectl -n shop create configmap vault-ca --from-file=ca.crt=vault-ca.crt &&
-    sh $CHART/vault/add-application.sh --apply --read database/creds/app --issue pki/issue/web shop web"#;
+    add-application values.yaml shop web database/creds/app pki/issue/web &&
+    echo 'installation: {unmanaged: [auth/kubernetes-vault/role/shop.web, auth/kubernetes-vault-jwt/role/applications]}' |
+      add-values values.yaml"#;
 
 pub(super) const WAIT_FOR_CONTROLLER: &str = "kubectl -n kubernetes-vault rollout status statefulset/kubernetes-vault";
 

@@ -12,14 +12,15 @@ use super::installation::{Installation, NAMESPACE};
 
 const CURRENT_PASSWORD: &str = "the-current-one";
 
-const BEFORE_SNAPSHOT: &str = r#"sh $CHART/vault/add-application.sh --apply shop legacy &&
+/// Only a copy of the file has the application, so that it can be removed.
+const BEFORE_SNAPSHOT: &str = r#"cp values.yaml old.yaml && add-application old.yaml shop legacy &&
     vault write database/config/postgres allowed_roles='*' &&
     vault write database/static-roles/reports db_name=postgres username=reports rotation_period=24h &&
     vault write database/roles/short db_name=postgres default_ttl=10s \
       creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'""#;
 
 const AFTER_SNAPSHOT: &str =
-    "sh $CHART/vault/remove-application.sh --apply shop legacy && vault write -f database/rotate-role/reports";
+    "kubernetes-vault remove values.yaml shop.legacy --yes && vault write -f database/rotate-role/reports";
 
 const READ_LOCKED_OUT_ROLE: &str = "vault read auth/kubernetes-vault/role/shop.legacy";
 
@@ -38,7 +39,6 @@ pub(super) async fn follow_the_manual(installation: &Installation) -> Result<()>
     shell.one(AFTER_SNAPSHOT).await?;
     ensure!(can_log_in(installation, &renewed_user).await? && static_role_works(installation).await?);
 
-    shell.one("helm get values kubernetes-vault -n kubernetes-vault -o yaml > values.yaml").await?;
     follow("restarts-off").await?;
     vault.restore(snapshot).await?;
     ensure!(!static_role_works(installation).await?, "the static role has kept its password");
