@@ -1,5 +1,4 @@
-# Adds one application. It creates the same policy and AppRole as deploy/vault/add-application.sh, whose comments explain
-# the settings.
+# Adds one application. It creates the same policy and AppRole as `kubernetes-vault apply`.
 
 terraform {
   # As version 5 of the provider requires.
@@ -13,12 +12,16 @@ locals {
   approle = "${var.namespace}.${var.name}"
   own     = "${var.namespace}/${var.name}"
 
+  kv     = "${var.installation.kv_mount}/"
+  is_kv2 = contains(var.installation.kv2_mounts, var.installation.kv_mount)
+  data   = local.is_kv2 ? "${local.kv}data/" : local.kv
+
   # A policy needs the path of the API, which has data/ in KV version 2.
-  kv   = "${var.kv_mount}/"
-  data = var.kv_version == 2 ? "${local.kv}data/" : local.kv
   read = concat(["${local.data}${local.own}", "${local.data}${local.own}/*"], [
-    for path in var.read :
-    startswith(path, local.kv) && !startswith(path, local.data) ? "${local.data}${trimprefix(path, local.kv)}" : path
+    for path in var.read : coalesce(one([
+      for mount in var.installation.kv2_mounts : "${mount}/data/${trimprefix(path, "${mount}/")}"
+      if startswith(path, "${mount}/") && !startswith(path, "${mount}/data/")
+    ]), path)
   ])
 
   rule = "path \"%s\" {\n  capabilities = [\"%s\"]\n}\n"
@@ -26,12 +29,12 @@ locals {
 
 resource "vault_policy" "application" {
   # All installations in a Vault share the names of policies.
-  name   = var.installation == "kubernetes-vault" ? local.approle : "${var.installation}_${local.approle}"
+  name   = var.installation.name == "kubernetes-vault" ? local.approle : "${var.installation.name}_${local.approle}"
   policy = join("", formatlist(local.rule, local.read, "read"), formatlist(local.rule, var.issue, "update"))
 
   lifecycle {
     precondition {
-      condition = var.kv_version == 2 || !anytrue(flatten([
+      condition = local.is_kv2 || !anytrue(flatten([
         for path in local.read : [for name in ["data", "metadata", "subkeys"] : startswith(path, "${local.kv}${name}/")]
       ]))
       error_message = "In KV version 1, no namespace or path may be data, metadata or subkeys. After an upgrade to version 2, it would reach the secrets of other namespaces."
@@ -46,7 +49,7 @@ resource "vault_policy" "application" {
 }
 
 resource "vault_approle_auth_backend_role" "application" {
-  backend            = var.installation
+  backend            = var.installation.name
   role_name          = local.approle
   token_policies     = [vault_policy.application.name]
   secret_id_num_uses = 1
@@ -62,4 +65,9 @@ output "approle" {
 output "role_id" {
   description = "The value in that ConfigMap. Vault generates it."
   value       = vault_approle_auth_backend_role.application.role_id
+}
+
+output "entry" {
+  description = "What the module `values` writes into the file."
+  value       = { installation = var.installation.name, namespace = var.namespace, name = var.name, read = var.read, issue = var.issue }
 }

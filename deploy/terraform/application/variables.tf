@@ -20,37 +20,24 @@ variable "name" {
 }
 
 variable "installation" {
-  description = "The output `name` of the module `installation`."
-  type        = string
-  default     = "kubernetes-vault"
+  description = "The module `installation`, as a whole."
+  type = object({
+    name       = string
+    kv_mount   = string
+    kv2_mounts = list(string)
+  })
   validation {
-    condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.installation))
-    error_message = "It must be a Kubernetes name: at most 63 of a to z, 0 to 9 and '-', with a letter or digit first and last."
+    condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.installation.name))
+    error_message = "Its name must be a Kubernetes name. Pass module.installation."
   }
-}
-
-variable "kv_mount" {
-  description = "The path of the KV store."
-  type        = string
-  default     = "secret"
   validation {
-    condition     = can(regex("^\\w[\\w.-]*(/\\w[\\w.-]*)*$", var.kv_mount))
-    error_message = "It must be a path such as team/name, with only letters, digits, '-', '_' and '.' in each part."
-  }
-}
-
-variable "kv_version" {
-  description = "The version of the KV store."
-  type        = number
-  default     = 2
-  validation {
-    condition     = contains([1, 2], var.kv_version)
-    error_message = "It must be 1 or 2."
+    condition     = can(regex("^\\w[\\w.-]*(/\\w[\\w.-]*)*$", var.installation.kv_mount))
+    error_message = "Its kv_mount must be a path of letters, digits, '_', '-' and '.'. Pass module.installation."
   }
 }
 
 variable "read" {
-  description = "More paths that the application may read, such as database/creds/shop or secret/shared/*. In another KV store of version 2 than kv_mount, write STORE/data/PATH."
+  description = "More paths that the application may read, such as database/creds/shop or secret/shared/*."
   type        = list(string)
   default     = []
   validation {

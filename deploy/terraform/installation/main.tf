@@ -1,5 +1,5 @@
-# Sets up Vault once for the chart's installation.name. It creates the same objects as deploy/vault/install.sh, whose
-# comments explain the settings, but no KV store.
+# Sets up Vault for one cluster. It creates the same objects as `kubernetes-vault init`, apart from the KV store and the
+# administrator's policy. The comments in crates/commands/setup/src/wanted explain the settings.
 
 terraform {
   # As version 5 of the provider requires.
@@ -10,11 +10,10 @@ terraform {
 }
 
 locals {
-  # install.sh recognises its mounts by this text.
+  # The client recognises our mounts by this text.
   description = "Created for kubernetes-vault"
   public_keys = regexall("-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----", replace(var.public_keys, "\r", ""))
   account     = coalesce(var.controller_account, var.service)
-  kv_mount    = coalesce(var.kv_mount, "secret")
 }
 
 # The applications' AppRoles.
@@ -36,37 +35,6 @@ resource "vault_generic_endpoint" "approle_settings" {
   })
 
   # It is never read, so a new mount with the same path would keep the lockout.
-  lifecycle {
-    replace_triggered_by = [vault_auth_backend.approle]
-  }
-}
-
-# The record with which the scripts find this installation. deploy/vault/record.sh explains it.
-locals {
-  key_ids = [for key in local.public_keys : substr(regex("KEY-----([^-]+)", replace(key, "/\\s/", ""))[0], 44, 20)]
-
-  record = merge(
-    {
-      cluster_keys         = join(" ", local.key_ids)
-      cluster_keys_url     = var.jwks_url == null ? "" : var.jwks_url
-      controller_namespace = var.namespace
-      controller_service   = var.service
-      controller_account   = local.account
-    },
-    # The default would be a guess, because each application may name another store.
-    var.kv_mount == null ? {} : { kv_mount = var.kv_mount },
-  )
-}
-
-resource "vault_generic_endpoint" "record" {
-  path           = "sys/auth/${vault_auth_backend.approle.path}/tune"
-  disable_read   = true
-  disable_delete = true
-
-  # Vault removes an option with an empty value.
-  data_json = jsonencode({ options = local.record })
-
-  depends_on = [vault_generic_endpoint.approle_settings]
   lifecycle {
     replace_triggered_by = [vault_auth_backend.approle]
   }
@@ -172,11 +140,25 @@ resource "vault_jwt_auth_backend_role" "controller" {
   token_max_ttl   = 3600
 }
 
-# One role for all pods with the label vault-role, like install.sh --service-account-login.
+# The client logs in here to prove that it has the right cluster. That grants nothing.
+
+resource "vault_jwt_auth_backend_role" "proof" {
+  backend                 = vault_jwt_auth_backend.cluster.path
+  role_name               = "proof"
+  role_type               = "jwt"
+  user_claim              = "iss"
+  bound_audiences         = ["kubernetes-vault-proof"]
+  token_no_default_policy = true
+  token_type              = "batch"
+  token_ttl               = 1
+  token_max_ttl           = 1
+}
+
+# One role for all pods with the label vault-role.
 
 locals {
   metadata = "identity.entity.aliases.${vault_jwt_auth_backend.cluster.accessor}.metadata"
-  own_path = "${local.kv_mount}/data/{{${local.metadata}.namespace}}/{{${local.metadata}.service_account}}"
+  own_path = "${var.kv_mount}/data/{{${local.metadata}.namespace}}/{{${local.metadata}.service_account}}"
 }
 
 resource "vault_policy" "applications" {
@@ -190,6 +172,13 @@ resource "vault_policy" "applications" {
       capabilities = ["read"]
     }
   EOT
+
+  lifecycle {
+    precondition {
+      condition     = contains(local.kv2_mounts, var.kv_mount)
+      error_message = "service_account_login needs KV version 2 at ${var.kv_mount}/."
+    }
+  }
 }
 
 resource "vault_jwt_auth_backend_role" "applications" {
@@ -206,9 +195,4 @@ resource "vault_jwt_auth_backend_role" "applications" {
   token_policies = [vault_policy.applications[0].name]
   token_ttl      = 3600
   token_max_ttl  = 24 * 3600
-}
-
-output "name" {
-  description = "The input `installation` of the module `application`."
-  value       = vault_auth_backend.approle.path
 }

@@ -1,5 +1,5 @@
 variable "public_keys" {
-  description = "The cluster's public keys in PEM format, as deploy/vault/jwks-to-pem.awk prints them."
+  description = "The cluster's public keys in PEM format, as `kubernetes-vault keys --context CONTEXT` prints them."
   type        = string
   default     = ""
 }
@@ -13,7 +13,6 @@ variable "jwks_url" {
 variable "name" {
   description = "The start of all names in Vault, different for each cluster."
   type        = string
-  default     = "kubernetes-vault"
   validation {
     condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.name))
     error_message = "It must be a Kubernetes name: at most 63 of a to z, 0 to 9 and '-', with a letter or digit first and last."
@@ -57,13 +56,18 @@ variable "service_account_login" {
 }
 
 variable "kv_mount" {
-  description = "The applications' KV store, which Vault records for the scripts. service_account_login and watcher need version 2, and use `secret` by default."
+  description = "The KV store of this cluster's applications. service_account_login, watcher and teams need version 2."
   type        = string
-  default     = null
   validation {
-    condition     = can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", var.kv_mount == null ? "secret" : var.kv_mount))
+    condition     = can(regex("^\\w[-\\w.]*(/\\w[-\\w.]*)*$", var.kv_mount))
     error_message = "It must be a path of letters, digits, '_', '-' and '.', such as secret."
   }
+}
+
+variable "share_store" {
+  description = "Accepts the store of another installation, so that namespaces with the same name read the same secrets."
+  type        = bool
+  default     = false
 }
 
 variable "watcher" {

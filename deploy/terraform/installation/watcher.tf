@@ -1,18 +1,11 @@
-# The watcher's policy and role, like install.sh --watcher. The policy allows no path that returns a value.
+# The watcher's policy and role. The policy allows no path that returns a value.
 
 locals {
-  watcher_kv_mounts = var.watcher ? toset(var.watcher_kv_mounts == null ? [local.kv_mount] : var.watcher_kv_mounts) : []
+  watcher_kv_mounts = var.watcher ? toset(var.watcher_kv_mounts == null ? [var.kv_mount] : var.watcher_kv_mounts) : []
   watcher_paths = concat(["auth/token/lookup-self"], sort(concat(
     [for mount in local.watcher_kv_mounts : "${mount}/subkeys/*"],
     [for mount in toset(var.watcher_database_mounts) : "${mount}/static-roles/*"],
   )))
-}
-
-# In KV version 1, each of these rules would allow the path of a secret.
-data "vault_generic_secret" "watched_mount" {
-  for_each              = var.watcher ? setunion(local.watcher_kv_mounts, var.watcher_database_mounts) : []
-  path                  = "sys/mounts/${each.key}"
-  with_lease_start_time = false
 }
 
 resource "vault_policy" "watcher" {
@@ -21,16 +14,13 @@ resource "vault_policy" "watcher" {
   policy = join("", [for path in local.watcher_paths : "path \"${path}\" {\n  capabilities = [\"read\"]\n}\n"])
 
   lifecycle {
+    # In KV version 1, each of these rules would allow the path of a secret.
     precondition {
-      condition = alltrue([for mount in local.watcher_kv_mounts :
-        try(jsondecode(data.vault_generic_secret.watched_mount[mount].data_json).options.version, "") == "2"
-      ])
+      condition     = alltrue([for mount in local.watcher_kv_mounts : try(local.secrets_mounts["${mount}/"].options.version, "") == "2"])
       error_message = "Each of watcher_kv_mounts must be a KV store of version 2."
     }
     precondition {
-      condition = alltrue([for mount in var.watcher_database_mounts :
-        jsondecode(data.vault_generic_secret.watched_mount[mount].data_json).type == "database"
-      ])
+      condition     = alltrue([for mount in var.watcher_database_mounts : try(local.secrets_mounts["${mount}/"].type, "") == "database"])
       error_message = "Each of watcher_database_mounts must be a database secrets engine."
     }
   }

@@ -44,3 +44,8 @@ output "developers_policy" {
   description = "Give it to the team in the auth method with which people log in to Vault."
   value       = vault_policy.developers.name
 }
+
+output "entry" {
+  description = "What the module `values` writes into the file."
+  value       = { installation = var.installation.name, name = var.name, login = var.login, group_prefix = var.group_prefix }
+}

@@ -23,22 +23,20 @@ variable "login" {
 }
 
 variable "installation" {
-  description = "The output `name` of the module `installation`."
-  type        = string
-  default     = "kubernetes-vault"
+  description = "The module `installation`, as a whole."
+  type = object({
+    name       = string
+    kv_mount   = string
+    kv2_mounts = list(string)
+    options    = object({ namespace = string, service_account_login = bool })
+  })
   validation {
-    condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.installation))
-    error_message = "It must be a Kubernetes name: at most 63 of a to z, 0 to 9 and '-', with a letter or digit first and last."
+    condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.installation.name))
+    error_message = "Its name must be a Kubernetes name. Pass module.installation."
   }
-}
-
-variable "kv_mount" {
-  description = "The path of the KV store, which must have version 2."
-  type        = string
-  default     = "secret"
   validation {
-    condition     = can(regex("^\\w[\\w.-]*(/\\w[\\w.-]*)*$", var.kv_mount))
-    error_message = "It must be a path such as team/name, with only letters, digits, '-', '_' and '.' in each part."
+    condition     = can(regex("^\\w[\\w.-]*(/\\w[\\w.-]*)*$", var.installation.kv_mount))
+    error_message = "Its kv_mount must be a path of letters, digits, '_', '-' and '.'. Pass module.installation."
   }
 }
 

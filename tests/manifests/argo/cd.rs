@@ -50,14 +50,12 @@ pub(super) async fn stays_synced(bed: &Testbed) -> Result<()> {
 }
 
 async fn write_repository(bed: &Testbed, shell: &Shell) -> Result<()> {
-    shell.all(&[steps(GITOPS, "variables")?, steps(GITOPS, "chart")?].concat()).await?;
-    let vault = bed.vault()?;
-
+    let init = "kubernetes-vault init kubernetes-vault --context $CONTEXT --store secret --file values.yaml --yes";
+    shell.one(&format!("kubectl create namespace shop && {init} --application shop.blog")).await?;
     // This cluster may lack the CRD of Rollouts.
-    let values = json!({"vault": {"addr": vault.address(), "caCert": vault.ca()}, "restarts": {"enabled": true, "rollouts": true}});
-    shell
-        .one(&format!("cp {} $REPO/kubernetes-vault/values.yaml", file(bed, "values.json", &values.to_string())?))
-        .await?;
+    shell.one("echo 'restarts: {rollouts: true}' | add-values values.yaml").await?;
+    shell.all(&[steps(GITOPS, "variables")?, steps(GITOPS, "chart")?].concat()).await?;
+
     shell.one(&format!("cp -R {:?} $REPO/blog", repository().join("tests/fixtures/blog-chart"))).await?;
     shell.one(&format!("cp {} $REPO/blog/prod.yaml", file(bed, "prod.yaml", &block(CHARTS, "values")?)?)).await?;
 
@@ -92,13 +90,7 @@ async fn start_servers(bed: &Testbed, shell: &Shell) -> Result<Vec<Process>> {
 }
 
 async fn install_and_disturb(bed: &Testbed, shell: &Shell) -> Result<()> {
-    shell
-        .one(
-            "CHART=$REPO/kubernetes-vault/chart && sh $CHART/vault/install.sh --apply && kubectl create namespace shop",
-        )
-        .await?;
     add_application(bed, shell, &block(GITOPS, "argo-cd")?).await?;
-    shell.one("sh $CHART/vault/add-application.sh --apply shop blog").await?;
     shell.one("vault kv put secret/shop/blog admin=one root=two database=three").await?;
     add_application(bed, shell, &block(CHARTS, "argo-application")?).await?;
     wait_for(shell, LOG, "one mysql://blog:three@db password=three").await?;

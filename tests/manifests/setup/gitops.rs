@@ -5,6 +5,7 @@ use serde_json::Value;
 use support::pages::block;
 use testbed::{Testbed, poll_until};
 
+use super::helpers::{fails, is_refused, log_in, start_cluster, token_with, write_kubeconfig};
 use crate::guides::commands::{KINDS, WAIT};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::{IN_VAULT, file};
@@ -12,8 +13,6 @@ use crate::helpers::pages::{APPLICATIONS, INSTALLATION, RECOVERY, replaced, show
 use crate::helpers::shell::Shell;
 
 pub(super) const PAGE: &str = "docs/gitops.md";
-pub(super) const INSTALL: &str = "sh deploy/vault/install.sh";
-pub(super) const ADD: &str = "sh deploy/vault/add-application.sh";
 const VALIDATION: &str = "kubernetes-vault-kubernetes-vault-validation";
 const POLICY_KINDS: &str =
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding";
@@ -21,20 +20,19 @@ const POLICY_KINDS: &str =
 testbed::cases! {
     #[pages(PAGE, INSTALLATION, APPLICATIONS, RECOVERY)]
     #[slow] Cluster: gitops_guide_installs_serves_and_uninstalls = guide,
-}
-
-/// A shell with the page's variables.
-pub(super) async fn shell(bed: &Testbed) -> Result<Shell> {
-    let shell = Shell::new(bed, true)?;
-    shell.all(&[steps(INSTALLATION, "variables")?, steps(PAGE, "variables")?].concat()).await?;
-    Ok(shell)
+    #[pages(PAGE)]
+    #[slow] ApiServer: gitops_pipeline_adds_an_application_with_narrow_permissions = pipeline,
 }
 
 async fn guide(bed: &Testbed) -> Result<()> {
-    let shell = shell(bed).await?;
+    let shell = Shell::new(bed, true)?;
+    shell.all(&[steps(INSTALLATION, "variables")?, steps(PAGE, "variables")?].concat()).await?;
     shell.all(&[steps(INSTALLATION, "vault")?, steps(PAGE, "chart")?].concat()).await?;
+    // The other pages name the file without its directory.
+    shell.one("ln -s \"$REPO/kubernetes-vault/values.yaml\"").await?;
+
     let images = file(bed, "images.yaml", &block(PAGE, "values")?.replace("registry.example/", "localhost/"))?;
-    shell.one(&format!("cat '{images}' >> \"$REPO/kubernetes-vault/values.yaml\"")).await?;
+    shell.one(&format!("add-values values.yaml < '{images}'")).await?;
     let policy = format!("/{}/Mutating", bed.control_plane().mutating_policy_version());
     let install = replaced(steps(PAGE, "install")?, "/v1/Mutating", &policy)?;
     let template = install.last().and_then(|command| command.split(" | ").next()).context("no helm template")?;
@@ -47,13 +45,14 @@ async fn guide(bed: &Testbed) -> Result<()> {
     shell.one("kubectl delete --ignore-not-found namespace shop team-a").await?;
     shell.all(&replaced(steps(PAGE, "remove-release")?, "/v1/Mutating", &policy)?).await?;
     shell.all(&steps(INSTALLATION, "uninstall")?).await?;
+    shell.one("kubectl wait --for=delete --timeout=100s namespace/kubernetes-vault").await?;
     used?;
 
     let left = format!("kubectl get -A -o name {KINDS},{POLICY_KINDS} | grep kubernetes-vault || true");
     let left = shell.one(&left).await?;
     ensure!(left.is_empty(), "this is left in the cluster:\n{left}");
 
-    for path in IN_VAULT.iter().filter(|path| path.contains("kubernetes-vault")) {
+    for path in IN_VAULT.iter().filter(|path| path.contains("kubernetes-vault") && !path.ends_with("-administrator")) {
         ensure!(bed.vault()?.read(path).await.is_err(), "{path} is left in Vault");
     }
 
@@ -115,8 +114,13 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
     for annotation in ["\"helm.sh/resource-policy\":\"keep\"", "Prune=false", "IgnoreExtraneous"] {
         ensure!(annotations.matches(annotation).count() == 2, "no {annotation} in {annotations}");
     }
+
+    shell.one("kubectl -n shop delete configmap kubernetes-vault-role-ids").await?;
     shell.all(&steps(RECOVERY, "restore")?).await?;
-    super::helpers::log_in(bed, "kubernetes-vault", "shop.web").await?;
+    shell.one("kubectl -n shop get configmap kubernetes-vault-role-ids").await?;
+
+    log_in(bed, "kubernetes-vault", "shop.web").await?;
+    shell.one("sed -i --follow-symlinks '/^    shop:/,+1d' values.yaml").await?;
     shows(APPLICATIONS, "remove-application-output", &shell.all(&steps(APPLICATIONS, "remove-application")?).await?)?;
     shell.all(&steps(APPLICATIONS, "retire")?).await?;
     shell.one("! vault kv get -version=1 secret/shop/web").await.map(drop)
@@ -124,10 +128,10 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
 
 async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
     let output = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
-    ensure!(output.contains("The application is ready") && !output.contains("exists already"), "{output}");
+    shows(APPLICATIONS, "add-application-output", &output)?;
 
     let again = shell.all(&steps(APPLICATIONS, "add-application")?).await?;
-    ensure!(again.contains("The AppRole shop.web exists already"), "{again}");
+    ensure!(again.contains("Nothing to do."), "{again}");
 
     let image = "busybox\n          command: [sh, -c, 'echo $PASSWORD; exec sleep 600']";
     let deployment = block(APPLICATIONS, "deployment")?
@@ -162,5 +166,61 @@ async fn serves_only_its_namespace(bed: &Testbed, shell: &Shell) -> Result<()> {
     // The first pod has revoked its unused token.
     let tokens = bed.vault()?.list("sys/leases/lookup/auth/kubernetes-vault/login").await?;
     ensure!(tokens.is_empty(), "{} tokens are left", tokens.len());
+    Ok(())
+}
+
+async fn pipeline(_: &Testbed) -> Result<()> {
+    const FILE: &str = "kubernetes-vault/values.yaml";
+    let bed = start_cluster(false).await?;
+    let shell = Shell::new(&bed, true)?;
+    let init = "kubernetes-vault init kubernetes-vault --context $CONTEXT --store secret --yes";
+    shell.one(&format!("mkdir kubernetes-vault && {init} --file {FILE} && kubectl create namespace shop")).await?;
+    shell.one("kubectl -n shop wait --for=create serviceaccount/default").await?;
+
+    bed.kubectl(&["apply", "-f", &file(&bed, "pipeline.yaml", &block(PAGE, "pipeline-rbac")?)?]).await?;
+    write_kubeconfig(&shell, &bed, "shop-pipeline").await?;
+    let policy = block(PAGE, "pipeline-policy")?;
+    let writer = token_with(&bed, "pipeline", &policy).await?;
+    let reader = token_with(&bed, "pull-request", &policy.replace(r#", "create", "update""#, "")).await?;
+
+    let job = |token: &str, marker| {
+        anyhow::Ok(format!("(export KUBECONFIG=shop-pipeline.json VAULT_TOKEN={token}\n{})", block(PAGE, marker)?))
+    };
+    let (plan, apply) = (job(&reader, "pipeline-plan")?, job(&writer, "pipeline-apply")?);
+    let drift = job(&reader, "pipeline-drift")?;
+    let add = async |applications: &str| {
+        shell.one(&format!("echo 'installation: {{applications: {applications}}}' | add-values {FILE}")).await
+    };
+
+    add("{shop: {web: {}}, default: {other: {}}}").await?;
+    let printed = shell.one(&plan).await?;
+    ensure!(printed.contains("create the policy shop.web") && !printed.contains("default.other"), "{printed}");
+    is_refused(&shell, &[&bed], &job(&reader, "pipeline-apply")?, "the token lacks these rules").await?;
+    shell.one(&apply).await?;
+    shell.one(&drift).await?;
+
+    // The ConfigMap exists now.
+    add("{shop: {orders: {read: [secret/shared/*]}}}").await?;
+    shell.one(&apply).await?;
+    let published = shell.one("kubectl -n shop get configmap kubernetes-vault-role-ids -o jsonpath='{.data}'").await?;
+    let published: Value = serde_json::from_str(&published)?;
+    for approle in ["shop.web", "shop.orders"] {
+        let role = bed.vault()?.read(&format!("auth/kubernetes-vault/role/{approle}/role-id")).await?;
+        ensure!(published[approle] == role["data"]["role_id"], "the ConfigMap has {published}");
+    }
+
+    bed.vault()?.write_policy("shop.web", r#"path "secret/*" { capabilities = ["read"] }"#).await?;
+    fails(&shell, &drift, "- read secret/*").await?;
+    shell.one(&apply).await?;
+
+    for scope in ["", "-n default"] {
+        is_refused(&shell, &[&bed], &apply.replace("-n shop", scope), "cannot prove").await?;
+    }
+
+    shell.one(&format!("sed -i '/^      web:/d' {FILE}")).await?;
+    let printed = shell.one(&drift).await?;
+    ensure!(printed.contains("Only Vault has the application shop.web"), "{printed}");
+
+    bed.stop().await;
     Ok(())
 }
