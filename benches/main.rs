@@ -21,6 +21,7 @@ mod others;
 mod replicas;
 mod reports;
 mod secrets;
+mod setup;
 mod trust;
 mod vault_nodes;
 mod verdicts;
@@ -37,7 +38,7 @@ use crate::helpers::sizes::{Section, Sizes};
 const SERVED: &str = "~^(tokens|random)$";
 
 /// A run without the option of a section. The other sections are parts of these, apart from `Lease`.
-const WHOLE_RUN: [Section; 14] = [
+const WHOLE_RUN: [Section; 15] = [
     Section::Deliveries,
     Section::LastRelease,
     Section::Memory,
@@ -52,6 +53,7 @@ const WHOLE_RUN: [Section; 14] = [
     Section::Verdicts,
     Section::Watcher,
     Section::Lint,
+    Section::Setup,
 ];
 
 fn main() -> Result<()> {
@@ -124,6 +126,10 @@ async fn measure(section: Section, rig: &Rig, sizes: &Sizes, report: &mut Report
             burst::measure_three(rig, sizes, report).await
         }
         Section::Secrets => secrets::measure(rig, sizes, report).await,
+        Section::Setup => {
+            rig.bed.stop().await;
+            Box::pin(setup::measure(report)).await
+        }
         Section::SlowApi => Box::pin(reports::slow_api::measure(rig, report)).await,
         Section::Trust => trust::measure(rig, sizes, report).await,
         Section::VaultNodes => Box::pin(vault_nodes::measure(rig, report)).await,

@@ -51,6 +51,7 @@ const NAMES: &[&str] = &[
     "slow_api_call_max_s",
     "slow_api_reports",
     "label_added_p50_ms",
+    "setup_",
     "lint_5_mib_ms",
     "lint_5_mib_peak_mib",
     "lint_50_to_5_ratio",

@@ -59,6 +59,7 @@ fn main() -> ExitCode {
         guides::commands::ALL,
         guides::static_token::ALL,
         guides::pods::ALL,
+        setup::ALL,
         setup::gitops::ALL,
         setup::terraform::ALL,
         deploy::apply::ALL,

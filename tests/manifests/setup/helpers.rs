@@ -59,7 +59,8 @@ pub(super) async fn log_in(bed: &Testbed, mount: &str, role: &str) -> Result<Str
 /// Returns the token that a pod of this service account gets at the JWT mount.
 pub(super) async fn log_in_as(bed: &Testbed, mount: &str, account: &str, role: &str) -> Result<String> {
     let (namespace, name) = account.split_once('/').context("no namespace")?;
-    let jwt = bed.kubectl(&["-n", namespace, "create", "token", name, "--audience=kubernetes-vault-applications"]).await?;
+    let jwt =
+        bed.kubectl(&["-n", namespace, "create", "token", name, "--audience=kubernetes-vault-applications"]).await?;
 
     let body = json!({"role": role, "jwt": jwt.trim()});
     let login = bed.vault()?.call(Method::POST, &format!("auth/{mount}/login"), None, Some(&body)).await?;
@@ -75,4 +76,60 @@ pub(super) async fn write_kubeconfig(shell: &Shell, bed: &Testbed, user: &str) -
     let view = format!("kubectl --kubeconfig '{}' config view --flatten -o json", bed.kubeconfig().display());
 
     shell.one(&format!(r#"{view} | jq '.users[0].user.as = "{user}"' > {user}.json"#)).await.map(drop)
+}
+
+/// With it, `k ARGUMENT...` makes the changes of a command.
+const K: &str = r#"k() { kubernetes-vault "$@" --yes; }"#;
+
+pub(super) const INIT: &str = "k init production --context testbed --store secret";
+
+/// A cluster and a Vault for one case, and a shell that has `k`.
+pub(super) struct Site {
+    pub(super) bed: Testbed,
+    pub(super) shell: Shell,
+}
+
+impl Site {
+    pub(super) async fn start(has_nodes: bool) -> Result<Self> {
+        let bed = start_cluster(has_nodes).await?;
+        let shell = Shell::new(&bed, true)?;
+
+        Ok(Self { bed, shell })
+    }
+
+    pub(super) async fn run(&self, command: &str) -> Result<String> {
+        self.shell.one(&format!("{K}\n{command}")).await
+    }
+
+    pub(super) async fn says(&self, command: &str, words: &str) -> Result<()> {
+        let printed = self.run(command).await?;
+
+        ensure!(printed.contains(words), "{command} does not say {words:?}:\n{printed}");
+        Ok(())
+    }
+
+    pub(super) async fn fails(&self, command: &str, words: &str) -> Result<()> {
+        fails(&self.shell, &format!("{K}\n{command}"), words).await
+    }
+
+    pub(super) async fn refuses(&self, command: &str, words: &str) -> Result<()> {
+        self.refuses_in(&[&self.bed], command, words).await
+    }
+
+    pub(super) async fn refuses_in(&self, beds: &[&Testbed], command: &str, words: &str) -> Result<()> {
+        is_refused(&self.shell, beds, &format!("{K}\n{command}"), words).await
+    }
+
+    /// Merges keys into `installation` of `production.yaml`.
+    pub(super) async fn edit(&self, keys: &str) -> Result<()> {
+        self.run(&format!("add-values production.yaml <<'EOF'\ninstallation: {keys}\nEOF")).await.map(drop)
+    }
+
+    /// Edits a copy of that file, in which `apply` must refuse something.
+    pub(super) async fn refuses_edit(&self, keys: &str, words: &str) -> Result<()> {
+        let edit =
+            format!("cp production.yaml edited.yaml && add-values edited.yaml <<'EOF'\ninstallation: {keys}\nEOF");
+
+        self.refuses(&format!("{edit}\nk apply edited.yaml"), words).await
+    }
 }

@@ -43,7 +43,9 @@ pub fn run(command: &Command, namespace: Option<&str>) -> u8 {
     match (command, namespace) {
         (Command::Init(flags), _) if flags.print_policy => init::print_policy(flags),
         (Command::Init(flags), _) => reported(&flags.common, async |report| init::run(flags, namespace, report).await),
-        (Command::Apply(flags), _) => reported(&flags.common, async |report| apply::run(flags, namespace, report).await),
+        (Command::Apply(flags), _) => {
+            reported(&flags.common, async |report| apply::run(flags, namespace, report).await)
+        }
         (_, Some(_)) => util::output::fail("This command takes no --namespace.", util::output::EXIT_USAGE),
         (Command::Trust(flags), None) => reported(&flags.common, async |report| trust::run(flags, report).await),
         (Command::LockOut(flags), None) => reported(&flags.common, async |report| lock_out::run(flags, report).await),

@@ -9,6 +9,8 @@ pub(crate) mod lock_out;
 pub(crate) mod print_keys;
 pub(crate) mod remove;
 mod sample;
+#[cfg(test)]
+mod tests;
 pub(crate) mod trust;
 mod uninstall;
 mod values;

@@ -157,6 +157,9 @@ fn controller_namespace(file: &File, seen: &Observed, plan: &mut Plan) -> Result
             format!("delete the namespace {namespace}, with all that is in it"),
             Action::DeleteObject { path },
         );
+        plan.notes.push(format!(
+            "Kubernetes deletes the namespace {namespace} in its own time. A new release must wait for that."
+        ));
     }
     Ok(())
 }

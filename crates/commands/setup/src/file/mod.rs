@@ -1,5 +1,7 @@
 //! The file of one cluster. The chart reads it too, so this reads some of the chart's values beside `installation`.
 
+#[cfg(test)]
+mod fuzz;
 mod read;
 #[cfg(test)]
 mod tests;

@@ -60,8 +60,11 @@ impl Planner<'_> {
 
             let approle = format!("{namespace}.{name}");
             let is_of_team = name == teams::APPLICATION && file.installation.teams.contains_key(namespace);
-            if only.is_some() && is_of_team && self.seen.vault(&file.approle_path(&approle))?.is_none() {
-                refuse!("the team {namespace} is new, and only a run without -n adds a team.");
+            let needs_more = is_of_team || file.installation.static_token;
+            if only.is_some() && needs_more && self.seen.vault(&file.approle_path(&approle))?.is_none() {
+                refuse!(
+                    "{approle} is new. It belongs to a team, or the controller's policy must name it, so only a run without -n adds it."
+                );
             }
 
             self.approle(&approle, &self.rules(namespace, name, &application)?)?;

@@ -9,8 +9,6 @@ mod controller;
 pub(crate) mod record;
 pub(crate) mod service_accounts;
 pub(crate) mod teams;
-#[cfg(test)]
-mod tests;
 
 use serde_json::{Value, json};
 

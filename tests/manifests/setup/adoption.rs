@@ -1,0 +1,169 @@
+//! `init` adopts the installations that the scripts of 0.9.0 have made. They are stored data.
+//!
+//! To record one again in `tests/fixtures/released`: `KV_RECORD=1 scripts/suite manifests adopts_the_recorded`.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use support::paths::repository;
+use testbed::Testbed;
+
+use super::helpers::Site;
+use super::{keys, objects, recording};
+use crate::helpers::upgrades::released_paths;
+
+const COMMIT: &str = "e82b5a50";
+
+/// `$OLD` has the scripts of that release.
+const SCRIPTS: [&str; 7] = [
+    "kubectl create namespace shop",
+    "sh $OLD/install.sh --apply --values values.yaml --service-account-login --watcher-namespaces shop",
+    "sh $OLD/add-application.sh --apply shop web",
+    "sh $OLD/add-application.sh --apply --read database/creds/orders --read 'secret/shared/*' --issue pki/issue/orders shop orders",
+    "sh $OLD/add-team.sh --apply --login service-account red",
+    "sh $OLD/add-team.sh --apply --login approle blue",
+    "cp values.yaml \"$FIXTURE\"",
+];
+
+/// The namespace, the label, and the account.
+const PODS: [[&str; 3]; 3] = [
+    ["shop", "vault-approle=shop.web", "default"],
+    ["blue", "vault-approle=blue.apps", "default"],
+    ["red", "vault-role=applications", "web"],
+];
+
+/// Runs `init`, which may add only the role of the proof, its entity and the administrator's policy. Returns `installation`.
+async fn adopt(site: &Site, file: &str, arguments: &str) -> Result<Value> {
+    let before = objects::read(&[&site.bed]).await?;
+    let printed = site.run(&format!("k init {arguments} --context testbed --file {file}")).await?;
+    let after = objects::read(&[&site.bed]).await?;
+
+    for name in objects::changed(&before, &after) {
+        let is_added = !before.contains_key(&name)
+            && ["/role/proof", "-administrator", "identity/entity"].iter().any(|part| name.contains(part));
+        ensure!(is_added, "it has changed {name}:\n{printed}");
+    }
+    site.says(&format!("kubernetes-vault apply {file}"), "Nothing to do.").await?;
+
+    Ok(serde_yaml::from_str::<Value>(&site.run(&format!("cat {file}")).await?)?["installation"].take())
+}
+
+pub(super) async fn recorded(_: &Testbed) -> Result<()> {
+    let fixture = repository().join("tests/fixtures/released/scripts");
+    if std::env::var_os("KV_RECORD").is_some() {
+        let release =
+            released_paths(COMMIT, &["deploy"])?.context("this clone lacks the release: git fetch --unshallow")?;
+        let site = Site::start(false).await?;
+        site.run(&format!("OLD='{}/deploy/vault' FIXTURE='{}'", release.path().display(), fixture.display())).await?;
+        recording::record(&site.bed, &site.shell, &SCRIPTS, &fixture).await?;
+        site.bed.stop().await;
+    }
+
+    let site = Site::start(true).await?;
+    recording::restore(&site.bed, &site.shell, &fixture).await?;
+    // The recorded values have the address and the CA of another Vault.
+    let values = r#"sed -e "s|^  addr: .*|  addr: $VAULT_ADDR|" -e '/BEGIN CERT/,/END CERT/d' "$FIXTURE/values.yaml" > rest &&
+        sed 's/^/    /' vault-ca.crt > ca && sed '/caCert:/r ca' rest > values.yaml && cp values.yaml old.yaml"#;
+    site.run(&format!("FIXTURE='{}' && {values}", fixture.display())).await?;
+
+    let installation = adopt(&site, "values.yaml", "kubernetes-vault").await?;
+    let orders = json!({"read": ["database/creds/orders", "secret/shared/*"], "issue": ["pki/issue/orders"]});
+    ensure!(installation["applications"] == json!({"shop": {"orders": orders, "web": {}}}), "{installation}");
+    ensure!(
+        installation["teams"] == json!({"blue": {"login": "approle"}, "red": {"login": "service-account"}}),
+        "{installation}"
+    );
+    ensure!(installation["store"] == "secret" && installation["unmanaged"].is_null(), "{installation}");
+    site.run("! diff old.yaml values.yaml | grep '^<'").await?;
+
+    site.run("helm upgrade --install kubernetes-vault target/images/kubernetes-vault -n kubernetes-vault --create-namespace --wait --values values.yaml").await?;
+    site.run("kubectl -n red create serviceaccount web").await?;
+    for [namespace, label, account] in PODS {
+        let command = format!(
+            r#"vault kv put secret/{namespace}/web password=of-{namespace} &&
+            kubectl -n {namespace} run web --image=busybox --restart=Never --labels=pod.boostport.com/{label} \
+              --overrides='{{"spec": {{"serviceAccountName": "{account}"}}}}' \
+              --env='PASSWORD=vault:~/{namespace}/web#password' --command -- printenv PASSWORD &&
+            kubectl -n {namespace} wait --for=jsonpath='{{.status.phase}}'=Succeeded --timeout=1m pod/web &&
+            kubectl -n {namespace} logs web -c web"#
+        );
+        site.says(&command, &format!("of-{namespace}")).await?;
+    }
+
+    site.bed.stop().await;
+    Ok(())
+}
+
+pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
+    let Some(release) = released_paths(COMMIT, &["deploy", "charts"])? else { return Ok(()) };
+    let site = Site::start(false).await?;
+    let (url, _issuer) = keys::publish(&site.bed).await?;
+    site.run(&format!(
+        "RELEASE='{}' && OLD=$RELEASE/deploy/vault OTHER='{}'",
+        release.path().display(),
+        other.kubeconfig().display()
+    ))
+    .await?;
+
+    // Each name differs from its default, the keys are at a URL, and the store has version 1.
+    let names = "INSTALLATION=staging KV_MOUNT=old NAMESPACE=2024 SERVICE=broker";
+    site.run(&format!("vault secrets enable -path=old kv && {names} sh $OLD/install.sh --apply --controller-account 007 --jwks-url {url} --values given.yaml")).await?;
+    site.run("kubectl create namespace shop && for name in web edited; do INSTALLATION=staging sh $OLD/add-application.sh --apply --read secret/a shop $name; done").await?;
+    site.run(r#"{ vault policy read staging_shop.edited && echo 'path "x" { capabilities = ["list"] }'; } | vault policy write staging_shop.edited -"#).await?;
+    site.run("vault write auth/staging/role/shop.web token_period=1h").await?;
+
+    let chart = "$RELEASE/charts/kubernetes-vault";
+    let own = "--set injection.enabled=false,image.tag=0.9.0,replicaCount=1,podLabels.mine=yes-really";
+    site.run(&format!("helm install named {chart} -n 2024 --create-namespace --values {chart}/values/recommended.yaml --values given.yaml {own}")).await?;
+
+    site.refuses("KUBECONFIG=$OTHER k init staging --context testbed", "belongs to another cluster").await?;
+    site.refuses("k init staging --context testbed --store secret", "has recorded old").await?;
+    site.refuses(
+        "k init production --context testbed --store secret --file given.yaml",
+        "belongs to the installation staging",
+    )
+    .await?;
+    site.refuses("k init production --context testbed --store secret", "the cluster of the installation staging")
+        .await?;
+
+    let installation = adopt(&site, "staging.yaml", "staging").await?;
+    ensure!(
+        installation["unmanaged"] == json!(["auth/staging/role/shop.web", "sys/policies/acl/staging_shop.edited"]),
+        "{installation}"
+    );
+    ensure!(
+        installation["namespace"] == "2024"
+            && installation["applications"]["shop"]["web"] == json!({"read": ["secret/a"]}),
+        "{installation}"
+    );
+    site.run("grep yes-really staging.yaml && ! grep 0.9.0 staging.yaml").await?;
+    site.run("helm upgrade named charts/kubernetes-vault -n 2024 --values staging.yaml").await?;
+    site.says("kubectl -n 2024 get statefulset broker -o jsonpath='{.spec.template.spec.serviceAccountName}'", "007")
+        .await?;
+
+    without_a_record(&site).await?;
+
+    site.run("vault auth disable staging && sh $OLD/setup.sh --apply && PKI_MOUNT=team/pki sh $OLD/pki.sh").await?;
+    site.run("INSTALLATION=approle sh $OLD/add-application.sh --apply default web").await?;
+    let installation = adopt(&site, "approle.yaml", "approle --static-token --store secret").await?;
+    ensure!(installation["applications"] == json!({"default": {"web": {}}}), "{installation}");
+    site.run("grep 'pkiMount: team/pki' approle.yaml").await?;
+
+    site.bed.stop().await;
+    Ok(())
+}
+
+/// Those scripts have also accepted an installation whose store Vault has not recorded.
+async fn without_a_record(site: &Site) -> Result<()> {
+    site.run("vault auth tune -options=kv_mount= -options=controller_namespace= -options=controller_service= staging/")
+        .await?;
+    let init = "k init staging --context testbed --file given.yaml";
+
+    site.refuses(init, "name the KV store").await?;
+    site.refuses(&format!("{init} --store secret"), "use the store old/").await?;
+    site.refuses(
+        "KUBECONFIG=$OTHER k init third --context testbed --store secret",
+        "may be the store of the installation staging",
+    )
+    .await?;
+    site.says(&format!("{init} --store old"), "change the record").await
+}
