@@ -101,6 +101,13 @@ start_vault() {
     vault_pid=$!
 }
 
+# The client does not wait for the namespace to go, and the next installation needs its name.
+follow_uninstall() {
+    follow docs/install.md remove-release
+    follow docs/install.md uninstall
+    kubectl wait --for=delete namespace/kubernetes-vault --timeout="${POD_SECONDS}s" >>"$log"
+}
+
 # Runs the first tutorial, without its clean-up.
 follow_first_secret() {
     follow docs/first-secret.md variable-and-file "variable: first, file: first"

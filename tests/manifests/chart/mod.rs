@@ -298,7 +298,13 @@ fn equal_keys() -> Result<()> {
         ensure!(allowed.remove(only_in_schema), "the schema has no {only_in_schema}");
     }
 
-    ensure!(have == allowed, "only in one of them: {:?}", have.symmetric_difference(&allowed));
+    // The file of `kubernetes-vault init` has these, and the chart has no default for them.
+    let of_file =
+        "id replaces cluster namespace sharesStore staticToken serviceAccountLogin applications teams unmanaged";
+    have.extend(of_file.split(' ').map(|key| format!(".installation.{key}")));
+
+    let different: Vec<_> = have.symmetric_difference(&allowed).collect();
+    ensure!(different.is_empty(), "only in one of them: {different:?}");
 
     // The chart itself sets the ports, the namespaces and `raftDir`, and has values of its own for restarts.
     let own = ["kubernetes", "health", "calls", "restarts"];

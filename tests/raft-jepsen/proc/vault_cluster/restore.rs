@@ -12,17 +12,18 @@ use super::installation::{Installation, NAMESPACE};
 
 const CURRENT_PASSWORD: &str = "the-current-one";
 
-/// Only a copy of the file has the application, so that it can be removed.
-const BEFORE_SNAPSHOT: &str = r#"cp values.yaml old.yaml && add-application old.yaml shop legacy &&
+const BEFORE_SNAPSHOT: &str = r#"add-application values.yaml shop legacy &&
     vault write database/config/postgres allowed_roles='*' &&
     vault write database/static-roles/reports db_name=postgres username=reports rotation_period=24h &&
     vault write database/roles/short db_name=postgres default_ttl=10s \
       creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'""#;
 
 const AFTER_SNAPSHOT: &str =
-    "kubernetes-vault remove values.yaml shop.legacy --yes && vault write -f database/rotate-role/reports";
+    "kubernetes-vault lock-out values.yaml shop.legacy --yes && vault write -f database/rotate-role/reports";
 
-const READ_LOCKED_OUT_ROLE: &str = "vault read auth/kubernetes-vault/role/shop.legacy";
+const LOG_IN_AS_LEGACY: &str = r#"role=auth/kubernetes-vault/role/shop.legacy &&
+    vault write auth/kubernetes-vault/login role_id="$(vault read -field=role_id $role/role-id)" \
+      secret_id="$(vault write -f -field=secret_id $role/secret-id)""#;
 
 pub(super) async fn follow_the_manual(installation: &Installation) -> Result<()> {
     let Installation { vault, shell, postgres, .. } = installation;
@@ -44,9 +45,9 @@ pub(super) async fn follow_the_manual(installation: &Installation) -> Result<()>
     ensure!(!static_role_works(installation).await?, "the static role has kept its password");
     let is_dropped = || async { Ok((!can_log_in(installation, &renewed_user).await?).then_some(())) };
     poll_until("end of the user whose lease has expired in the snapshot", LIMIT, is_dropped).await?;
-    shell.one(READ_LOCKED_OUT_ROLE).await?;
+    shell.one(LOG_IN_AS_LEGACY).await?;
     follow("lock-out-again").await?;
-    ensure!(shell.one(READ_LOCKED_OUT_ROLE).await.is_err(), "the application is still there");
+    ensure!(shell.one(LOG_IN_AS_LEGACY).await.is_err(), "the application can still log in");
 
     // An operator learns from the Events which secrets are missing, so the test writes them only afterwards.
     follow("restore-vault").await?;
