@@ -95,7 +95,8 @@ async fn use_installation(bed: &Testbed, shell: &Shell, install: &[String], temp
     for (object, status) in [
         ("statefulset/kubernetes-vault", "{.status.availableReplicas}=3"),
         ("poddisruptionbudget/kubernetes-vault", "{.status.currentHealthy}=3"),
-        (&format!("validatingadmissionpolicy/{VALIDATION}"), "{.status.observedGeneration}=1"),
+        ("deployment/kubernetes-vault-watcher", "{.status.availableReplicas}=1"),
+        ("validatingadmissionpolicy -l app.kubernetes.io/instance=kubernetes-vault", "{.status.observedGeneration}=1"),
     ] {
         shell.one(&format!("kubectl -n kubernetes-vault wait --for=jsonpath={status} {object}")).await?;
     }
