@@ -32,6 +32,9 @@ const BOTH: &str = r#"both() {
     (N=production KUBECONFIG=$PRODUCTION && eval "$1") && (N=staging KUBECONFIG=$STAGING && eval "$1")
 }"#;
 
+/// A namespace that is still being deleted would count as a change of the next run.
+const SETTLE: &str = "{ ! kubectl get namespace red 2> /dev/null | grep -q Terminating || kubectl wait --for=delete --timeout=1m namespace/red; }";
+
 const COMMANDS: [Command; 9] = [
     Command {
         line: "apply more-$FILE",
@@ -150,7 +153,10 @@ impl Sites {
         let (own, third) = (staging.bed.kubeconfig(), third.kubeconfig());
         let clusters = format!("PRODUCTION=$KUBECONFIG STAGING='{}' THIRD='{}'", own.display(), third.display());
 
-        production.run(&format!("{clusters} SECOND_VAULT='{second}' && KUBECONFIG=$STAGING")).await?;
+        let token = staging.run("vault token create -field=token").await?;
+        production
+            .run(&format!("{clusters} SECOND_TOKEN={token} SECOND_VAULT='{second}' && KUBECONFIG=$STAGING"))
+            .await?;
         Ok(Self { production, staging })
     }
 
@@ -204,7 +210,7 @@ pub(super) async fn each_command(third: &Testbed) -> Result<()> {
         for (setting, must_work) in settings {
             let context = format!("{setting} {}", command.line);
             if before.is_none() {
-                sites.both(command.prepare).await.context(context.clone())?;
+                sites.both(&format!("{SETTLE} && {} && {SETTLE}", command.prepare)).await.context(context.clone())?;
                 before = Some(objects::read(&sites.beds()).await?);
             }
 
@@ -218,7 +224,6 @@ pub(super) async fn each_command(third: &Testbed) -> Result<()> {
                 judge(command, name, &result, before.as_ref().context("no objects")?, &after).context(context)?;
             if has_worked {
                 before = None;
-                site.run(r#"kubectl get namespace red -o name 2> /dev/null | grep -q red && [ "$(kubectl get namespace red -o jsonpath='{.status.phase}')" = Terminating ] && kubectl wait --for=delete namespace/red; true"#).await?;
             }
         }
     }
@@ -315,7 +320,7 @@ pub(super) async fn first_runs(third: &Testbed) -> Result<()> {
         (format!("export $SECOND_VAULT; {production}"), "this is not the Vault of production.yaml"),
         (format!("export $SECOND_VAULT; {production} --file new.yaml"), "is not from this Vault"),
         (
-            "export $SECOND_VAULT; k lock-out production.yaml shop.web".to_owned(),
+            "export $SECOND_VAULT; VAULT_TOKEN=$SECOND_TOKEN k lock-out production.yaml shop.web".to_owned(),
             "this is not the Vault of production.yaml",
         ),
     ] {

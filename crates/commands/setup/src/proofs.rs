@@ -19,6 +19,9 @@ pub(crate) const DEFAULT: &str = "default";
 /// The least that Kubernetes allows.
 const TOKEN_SECONDS: u32 = 600;
 
+/// Vault looks at the claims only if the signature is right.
+const WRONG_CLAIMS: [&str; 2] = ["invalid audience (aud) claim", "invalid subject (sub) claim"];
+
 #[derive(PartialEq, Eq)]
 pub(crate) enum Trust {
     ThisCluster,
@@ -122,7 +125,7 @@ pub(crate) async fn request_token(servers: &Servers, namespace: &str) -> Result<
 }
 
 /// An installation that the client has not adopted yet lacks our role. The controller's role then refuses the token, and says
-/// whether its signature is wrong, or only its audience.
+/// whether its signature is wrong, or only a claim.
 pub(crate) async fn log_in(mount: &str, token: &Document, servers: &Servers) -> Result<Trust> {
     let mut why = format!("Vault has no auth/{mount}.");
 
@@ -130,7 +133,9 @@ pub(crate) async fn log_in(mount: &str, token: &Document, servers: &Servers) -> 
         let body = Document::from(json!({"role": role, "jwt": token["jwt"]}));
         match servers.ask_vault(Method::POST, &format!("auth/{mount}/login"), &body).await? {
             Answer::Found(_) => return Ok(Trust::ThisCluster),
-            Answer::Rejected(cause) if cause.contains("invalid audience (aud) claim") => return Ok(Trust::ThisCluster),
+            Answer::Rejected(cause) if WRONG_CLAIMS.iter().any(|words| cause.contains(words)) => {
+                return Ok(Trust::ThisCluster);
+            }
             Answer::Rejected(cause)
                 if cause.contains("error verifying token signature") && !cause.contains("fetching keys") =>
             {

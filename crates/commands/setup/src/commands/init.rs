@@ -19,10 +19,11 @@ use crate::report::Report;
 use crate::session::Session;
 use crate::wanted::{self, DESCRIPTION, Planner, administrator, record};
 
-const JWT_MOUNT: Stage = trust::KEYS - 1;
+/// Once Vault has the keys, a second run adopts the installation. It then needs the store, and the role for its proof.
+const FIRST_MOUNTS: Stage = trust::KEYS - 2;
+const PROOF_ROLE: Stage = trust::KEYS - 1;
 const APPROLE_MOUNT: Stage = trust::KEYS + 1;
-const STORE: Stage = APPROLE_MOUNT + 2;
-const FILE: Stage = STORE + 1;
+const FILE: Stage = APPROLE_MOUNT + 2;
 
 /// These stand for the id until the mount exists.
 const NEW_APPROLE_MOUNT: &str = "auth_approle_new";
@@ -253,7 +254,7 @@ impl<'a> Start<'a> {
                 if file.id_mount() == mount {
                     body["options"] = record::of(file).into();
                 }
-                plan.add(JWT_MOUNT, format!("enable JWT auth at auth/{mount}"), wanted::enable_auth(&mount, body));
+                plan.add(FIRST_MOUNTS, format!("enable JWT auth at auth/{mount}"), wanted::enable_auth(&mount, body));
             }
         }
         if file.id_mount() == file.name() && seen.auth_mount(file.name())?.is_none() {
@@ -264,7 +265,7 @@ impl<'a> Start<'a> {
         if seen.secrets_mount(store)?.is_none() && self.kind != Kind::Adoption {
             let body = json!({"type": "kv", "options": {"version": "2"}});
             plan.add(
-                STORE,
+                FIRST_MOUNTS,
                 format!("enable a KV store of version 2 at {store}/"),
                 Action::update(format!("sys/mounts/{store}"), body),
             );
@@ -272,7 +273,13 @@ impl<'a> Start<'a> {
 
         let mut rest = self.rest(seen)?;
         self.check_role_ids(&rest)?;
-        plan.stages.append(&mut rest.stages);
+        let proof_role = file.jwt_role_path(proofs::ROLE);
+        for (stage, step) in
+            rest.stages.into_iter().flat_map(|(stage, steps)| steps.into_iter().map(move |step| (stage, step)))
+        {
+            let is_proof_role = matches!(&step.action, Action::Write { path, .. } if *path == proof_role);
+            plan.stages.entry(if is_proof_role { PROOF_ROLE } else { stage }).or_default().push(step);
+        }
         plan.notes.append(&mut rest.notes);
         Ok(Plan { left_to_do: rest.left_to_do, ..plan })
     }

@@ -13,8 +13,8 @@ use crate::session::Session;
 use crate::{keys, proofs, release};
 
 const URL: Stage = 0;
-/// `init` enables the mount before this stage.
-pub(super) const KEYS: Stage = 2;
+/// `init` has two stages before this one.
+pub(super) const KEYS: Stage = 3;
 
 /// Vault replaces the whole configuration, so an operator's other settings are written again.
 const KEPT_SETTINGS: [&str; 3] = ["bound_issuer", "jwt_supported_algs", "default_role"];
