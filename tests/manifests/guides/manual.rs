@@ -285,7 +285,12 @@ async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
     let login = "vault write auth/staging-jwt/login role=applications \
         jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
     shell.one(&format!("kubectl -n shop create serviceaccount web; {login}")).await?;
-    follow(RECOVERY, "disable-entity").await?;
+    // This account also has an AppRole, which would go on reading.
+    let lock_out = replaced(steps(RECOVERY, "disable-entity")?, "values.yaml", "staging.yaml")?.remove(0);
+    let refusal = shell.one(&format!("! {lock_out}")).await?;
+    ensure!(refusal.contains("name shop.web"), "{refusal}");
+
+    shell.one(&format!("{lock_out} --mount staging-jwt")).await?;
     shell.one(&format!("! {login}")).await?;
 
     shell.all(&steps(INSTALLATION, "remove-release")?).await?;
