@@ -22,9 +22,9 @@ The user's own values win. */}}
 {{- define "kubernetes-vault.checkInstallation" -}}
 {{- $own := .Values.installation -}}
 {{- if and $own.namespace (ne $own.namespace .Release.Namespace) -}}
-{{- fail (printf "installation.namespace is %s, and Vault accepts no controller in %s: pass -n %[1]s" $own.namespace .Release.Namespace) -}}
+{{- fail (printf "installation.namespace is %s, and Vault accepts no controller in %s: check the context of your kubeconfig and the values file, and then pass -n %[1]s" $own.namespace .Release.Namespace) -}}
 {{- end -}}
-{{- $found := (lookup "v1" "ConfigMap" .Release.Namespace (print .Values.fullnameOverride "-installation")).data -}}
+{{- $found := (lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-installation")).data -}}
 {{- if and ($found).id (not (has $found.id (list $own.id $own.replaces))) -}}
 {{- fail (printf "this release belongs to the installation %s with the id %s, and these values have another installation.id: check the context of your kubeconfig, and the values file" $found.name $found.id) -}}
 {{- end -}}

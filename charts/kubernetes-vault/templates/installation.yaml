@@ -1,13 +1,14 @@
 {{- /* The installation's id. The client reads it, and a policy refuses the values of another cluster. */ -}}
 {{- $own := .Values.installation -}}
 {{- if ($own).id -}}
-{{- $name := print .Values.fullnameOverride "-installation" -}}
+{{- /* No value may change this name, or the values of another cluster would pass. */ -}}
+{{- $name := print .Release.Name "-installation" -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "kubernetes-vault.metadata" (dict "root" . "name" $name "labels" (dict "kubernetes-vault/installation" "true")) | nindent 2 }}
 data:
-  {{- dict "name" $own.name "id" $own.id "addr" .Values.vault.addr | toYaml | nindent 2 }}
+  {{- dict "name" $own.name "id" $own.id "service" .Values.fullnameOverride "addr" .Values.vault.addr | toYaml | nindent 2 }}
 {{- if .Values.injection.validation.enabled }}
 {{- /* Helm and Argo CD create a hook before they change anything else. */}}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}

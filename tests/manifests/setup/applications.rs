@@ -85,6 +85,9 @@ pub(super) async fn get_their_paths(_: &Testbed) -> Result<()> {
 
 pub(super) async fn leave_what_others_own(_: &Testbed) -> Result<()> {
     let site = Site::start(false).await?;
+    for store in ["secret/team", "production-pki", "auth/a"] {
+        site.refuses(&format!("k init production --context testbed --store {store}"), "Name a").await?;
+    }
     site.run("kubectl create namespace shop && vault auth enable -path=production approle").await?;
     site.refuses(INIT, "auth/production belongs to others").await?;
     site.run("vault auth disable production && vault secrets enable -path=production-pki pki").await?;
@@ -104,6 +107,15 @@ pub(super) async fn leave_what_others_own(_: &Testbed) -> Result<()> {
     site.run("vault write auth/production/role/shop.web/role-id role_id=web").await?;
     site.refuses("k apply production.yaml", "the role_id of shop.web is its name").await?;
     site.run("vault write auth/production/role/shop.web/role-id role_id=8d1c && k apply production.yaml").await?;
+
+    site.run("vault auth tune -description=ours production/ && vault auth disable production-jwt").await?;
+    site.refuses("KUBECONFIG=missing k remove production.yaml --all", "--rebuilt").await?;
+    site.says(&format!("{INIT} --rebuilt && k apply production.yaml"), "Nothing to do.").await?;
+    site.refuses(
+        &format!("sed 's/web: {{}}/& # ours/' production.yaml > a.yaml && {INIT} --file a.yaml --application shop.b"),
+        "lose a comment",
+    )
+    .await?;
 
     reserved_names(&site).await?;
     renews_the_certificate(&site).await?;

@@ -22,6 +22,11 @@ pub(super) async fn refuses_another_file(_: &Testbed) -> Result<()> {
         "belongs to the installation production",
     )
     .await?;
+    site.refuses(
+        &format!("helm upgrade {CHART} --values staging.yaml --set fullnameOverride=other"),
+        "the installation production",
+    )
+    .await?;
     site.fails(&format!("helm template {CHART} -n other --values production.yaml"), "pass -n kubernetes-vault").await?;
 
     // Argo CD renders without the cluster, and then creates the hook first.
@@ -34,6 +39,7 @@ pub(super) async fn refuses_another_file(_: &Testbed) -> Result<()> {
         Ok(site.fails(&hook("staging.yaml"), "belongs to the installation production").await.ok())
     })
     .await?;
+    site.fails(&hook("staging.yaml --set fullnameOverride=other"), "belongs to the installation production").await?;
     site.run(&hook("production.yaml")).await?;
 
     site.run(r#"add-values staging.yaml <<< "installation: {name: production, replaces: $(sed -n 's/^  id: //p' production.yaml)}""#).await?;

@@ -43,7 +43,7 @@ pub(super) async fn revives_no_token(_: &Testbed) -> Result<()> {
         "apply has ended the lock-out"
     );
 
-    site.says("k let-in production.yaml shop.web", "It can log in again.").await?;
+    site.says("k let-in production.yaml shop.web", "shop.web can log in again.").await?;
     ensure!(is_revoked(&site, &stolen).await?, "let-in has not finished the revocation");
     let new_role_id = vault.read("auth/production/role/shop.web/role-id").await?["data"]["role_id"].take();
     for role_id in [role_id, new_role_id] {
@@ -71,7 +71,19 @@ pub(super) async fn revives_no_token(_: &Testbed) -> Result<()> {
     ensure!(is_revoked(&site, &again).await? && is_valid(bed, &innocent).await?, "it has revoked the wrong token");
 
     site.refuses("k lock-out production.yaml shop.wbe", "has no login of its own").await?;
+    after_a_deletion_by_hand(&site, &innocent).await?;
     bed.stop().await;
+    Ok(())
+}
+
+async fn after_a_deletion_by_hand(site: &Site, token: &str) -> Result<()> {
+    let delete = "vault delete auth/production/role/shop.db && vault policy delete production_shop.db";
+    site.run(&format!("{delete} && k apply production.yaml")).await?;
+    ensure!(!is_valid(&site.bed, token).await?, "apply has given an old token its policy again");
+
+    let token = log_in(&site.bed, "production", "shop.db").await?;
+    site.says(&format!("{delete} && k lock-out production.yaml shop.db"), "Revoked tokens: 2.").await?;
+    ensure!(is_revoked(site, &token).await?, "the token of a deleted AppRole stays");
     Ok(())
 }
 
@@ -82,6 +94,9 @@ pub(super) async fn each_login(_: &Testbed) -> Result<()> {
     site.edit("{teams: {red: {login: approle}}}").await?;
     site.run("k apply production.yaml && for name in web known new innocent; do kubectl -n shop create serviceaccount $name; done").await?;
 
+    site.run("kubectl -n red create serviceaccount web").await?;
+    log_in_as(&site.bed, JWT, "red/web", "applications").await?;
+    site.refuses("k lock-out production.yaml shop/web", "To stop both logins, name shop.web").await?;
     for name in ["red.web", "red/web", "red--pr-1.web"] {
         site.refuses(&format!("k lock-out production.yaml {name}"), "Only all of them can be locked out: name red")
             .await?;
@@ -111,10 +126,16 @@ async fn service_accounts(site: &Site) -> Result<()> {
     let role = "auth/production-jwt/role/by-name";
     site.run(&format!("vault write {role} role_type=jwt bound_audiences=a user_claim=/kubernetes.io/serviceaccount/name user_claim_json_pointer=true")).await?;
     site.refuses("k lock-out production.yaml shop/known", "cannot be told from those of other accounts").await?;
-    site.run(&format!("vault write {role} role_type=jwt bound_subject=system:serviceaccount:a:b")).await?;
+    site.run(&format!("vault write {role} role_type=jwt bound_audiences=kubernetes-vault-applications")).await?;
+    let by_name = log_in_as(bed, JWT, "shop/known", "by-name").await?;
+    site.fails(&format!("vault delete {role} && k lock-out production.yaml shop/known"), "does not say whose it is")
+        .await?;
+    site.run(&format!("vault token revoke {by_name} && vault write {role} role_type=jwt user_claim=iss bound_subject=system:serviceaccount:a:b")).await?;
 
     site.run("k lock-out production.yaml shop.web && k lock-out production.yaml shop/known").await?;
-    site.says("k lock-out production.yaml shop/new", "has never logged in").await?;
+    for _ in 0..2 {
+        site.fails("k lock-out production.yaml shop/new", "it has never logged in").await?;
+    }
     ensure!(is_revoked(site, &web).await? && is_revoked(site, &known).await? && is_valid(bed, &innocent).await?);
     for account in ["web", "known", "new"] {
         ensure!(log_in(account).await.is_err(), "{account} can log in");

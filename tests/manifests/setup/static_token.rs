@@ -52,6 +52,11 @@ pub(super) async fn keeps_what_exists(other: &Testbed) -> Result<()> {
 
     site.refuses("KUBECONFIG=$OTHER k apply approle.yaml", "this is not the cluster").await?;
     site.refuses(&format!("KUBECONFIG=$OTHER {INIT} --file other.yaml"), "--share-approles").await?;
+    site.refuses(
+        "KUBECONFIG=$OTHER k init staging --context testbed --store secret",
+        "the store of the installation approle",
+    )
+    .await?;
     site.run(&format!("mv approle.yaml lost.yaml && {INIT} && cmp <(grep -e id: -e pki -e web: lost.yaml | sort) <(grep -e id: -e pki -e web: approle.yaml | sort)")).await?;
     site.run("k lock-out approle.yaml default.web && k let-in approle.yaml default.web").await?;
 
@@ -62,6 +67,10 @@ pub(super) async fn keeps_what_exists(other: &Testbed) -> Result<()> {
     site.says("k apply own.yaml", "Nothing to do.").await?;
     site.run("KUBECONFIG=$OTHER k trust own.yaml --rebuilt --context testbed").await?;
     site.refuses("k apply own.yaml", "this is not the cluster").await?;
+
+    let moved = "sed 's/^  id: .*/  id: auth_approle_0/' approle.yaml > moved.yaml";
+    site.run(&format!("{moved} && {INIT} --file moved.yaml --move --pod-vault-addr https://new.example")).await?;
+    ensure!(site.run(TOKEN).await? != token, "the controller keeps the token of the old Vault");
 
     site.run("k remove approle.yaml --all && vault read auth/approle/role/default.web && ! kubectl get configmap kubernetes-vault-role-ids").await?;
     site.bed.stop().await;

@@ -41,6 +41,12 @@ pub(super) async fn get_nothing_of_others(_: &Testbed) -> Result<()> {
 
     removal_revokes(&site).await?;
 
+    site.run("cp without-red.yaml production.yaml").await?;
+    site.refuses("k remove production.yaml taken.apps", "serves the team taken").await?;
+    site.edit("{teams: {taken: {login: service-account}}}").await?;
+    site.run("k apply production.yaml && k remove production.yaml taken.apps && vault policy read production_taken--previews").await?;
+    site.run("! vault list auth/production/role | grep taken").await?;
+
     // The policy exists although the namespace belongs to others.
     site.run("kubectl create namespace theirs && echo '#' | vault policy write production_theirs--developers -")
         .await?;

@@ -118,7 +118,8 @@ const COMMANDS: [Command; 9] = [
 ];
 
 /// Each with whether the command must work.
-const SETTINGS: [(&str, bool); 11] = [
+const SETTINGS: [(&str, bool); 12] = [
+    ("FILE=production.yaml KUBECONFIG=$PRODUCTION", false),
     ("KUBECONFIG=$PRODUCTION", false),
     ("KUBECONFIG=$THIRD", false),
     ("KUBECONFIG=missing", false),
@@ -215,7 +216,7 @@ pub(super) async fn each_command(third: &Testbed) -> Result<()> {
             }
 
             let line = format!("(export FILE=staging.yaml {setting}; k {})", command.line);
-            let name = if setting == "FILE=production.yaml" { "production" } else { "staging" };
+            let name = if setting.starts_with("FILE=production.yaml") { "production" } else { "staging" };
             let result = site.run(&line).await;
             ensure!(result.is_ok() || !must_work, "{context} is refused: {result:?}");
 
@@ -359,6 +360,15 @@ async fn moves(sites: &Sites, production: &str) -> Result<()> {
         .await?;
     sites.refuses(&format!("export $SECOND_VAULT; {production} --move"), "Correct that value and vault.caCert").await?;
     let edit = r#"sed -i -e "s|^  addr: .*|  addr: $VAULT_ADDR|" -e 's/^  store: .*/& # stays/' production.yaml"#;
+    let unmanaged = "add-values edited.yaml <<< 'installation: {unmanaged: [auth/production/role/shop.web]}'";
+    let edited =
+        format!("cp production.yaml edited.yaml && {unmanaged} && {}", edit.replace("production.yaml", "edited.yaml"));
+    sites
+        .refuses(
+            &format!("export $SECOND_VAULT; {edited} && {production} --move --file edited.yaml"),
+            "this Vault lacks",
+        )
+        .await?;
     site.says(&format!("(export $SECOND_VAULT; {edit} && {production} --move)"), "replace shop.web").await?;
     site.run("grep 'store: secret # stays' production.yaml && grep \"replaces: $(sed -n 's/^  id: //p' old.yaml)\" production.yaml").await?;
 

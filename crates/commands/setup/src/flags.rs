@@ -203,6 +203,15 @@ pub(crate) enum Removed {
     Team(TeamName),
 }
 
+impl std::fmt::Display for ClientName {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::AppRole(name) => formatter.write_str(name),
+            Self::Account(namespace, account) => write!(formatter, "{namespace}/{account}"),
+        }
+    }
+}
+
 impl Init {
     pub(crate) fn has_jwt_mount(&self) -> bool {
         !self.own.static_token && !self.own.own_login

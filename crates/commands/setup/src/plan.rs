@@ -16,6 +16,10 @@ pub(crate) struct Plan {
     pub(crate) left_to_do: Vec<String>,
     /// The paths of the existing objects that a step would overwrite.
     pub(crate) overwritten: Vec<String>,
+    /// The paths in `installation.unmanaged` that Vault lacks.
+    pub(crate) missing: Vec<String>,
+    /// Nothing shows yet that the plan is about the client that the user means.
+    pub(crate) is_unproven: bool,
 }
 
 #[derive(Clone, Serialize)]
@@ -102,6 +106,8 @@ pub(crate) struct Logins {
     pub(crate) mount: String,
     /// Each is a set of entries that the token's metadata has. A value may end with `*`.
     pub(crate) metadata: Vec<Vec<(&'static str, String)>>,
+    /// The roles of a JWT mount whose tokens can be told apart. A deleted role may have had another `user_claim`.
+    pub(crate) checked_roles: Option<Vec<String>>,
 }
 
 impl Plan {

@@ -65,6 +65,13 @@ pub(crate) fn cluster_uid(seen: &Observed) -> Result<String> {
 
 /// `namespace` is one in which the user may request a token.
 pub(crate) async fn cluster(file: &File, servers: &Servers, seen: &mut Observed, namespace: &str) -> Result<()> {
+    let jwt_mount = file.jwt_mount();
+    if file.has_jwt_mount() && seen.decide(servers, |seen| Ok(seen.auth_mount(&jwt_mount)?.is_none())).await? {
+        refuse!(
+            "Vault has lost auth/{jwt_mount}, so nothing can prove the cluster. To create it again, run `init` with this file and --rebuilt."
+        );
+    }
+
     let trust = if file.has_jwt_mount() {
         trust_of(&file.jwt_mount(), servers, seen, namespace).await?
     } else if seen.decide(servers, cluster_uid).await? == file.installation.cluster {

@@ -31,14 +31,14 @@ pub(crate) struct Release {
     pub(crate) address: String,
 }
 
-pub(crate) fn id_config_map(file: &File) -> String {
-    objects::config_map(&file.installation.namespace, &format!("{}-installation", file.service))
-}
-
 /// After a move, two Vaults trust the same cluster, and only the release says which one is in use. A user with rights in
 /// another namespace cannot see that.
 pub(crate) fn check_id(file: &File, seen: &Observed) -> Result<()> {
-    let Ok(Some(config_map)) = seen.cluster(&id_config_map(file)) else { return Ok(()) };
+    let found =
+        seen.items(&format!("{}/configmaps?labelSelector={LABEL}", objects::namespace(&file.installation.namespace)));
+    let Some(config_map) = found.unwrap_or_default().iter().find(|one| one["data"]["service"] == *file.service) else {
+        return Ok(());
+    };
 
     let id = text(&config_map["data"]["id"]);
     if id != file.installation.id && id != file.installation.replaces {
@@ -56,7 +56,7 @@ pub(crate) fn all(seen: &Observed, service: &str) -> Result<Vec<Release>> {
     let mut releases = Vec::new();
     for config_map in seen.items(&format!("/api/v1/configmaps?labelSelector={LABEL}"))? {
         let value = |key: &str| text(&config_map["data"][key]).to_owned();
-        let service = name_of(config_map).trim_end_matches("-installation").to_owned();
+        let service = value("service");
 
         let namespace = namespace_of(config_map).to_owned();
         releases.push(Release { namespace, service, name: value("name"), id: value("id"), address: value("addr") });

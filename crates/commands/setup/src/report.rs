@@ -1,7 +1,7 @@
 //! What a command prints: the plan before its first change, and the outcome at its end. JSON comes in one piece at the end.
 
 use serde::Serialize;
-use util::output::{EXIT_FAILURE, EXIT_OK, EXIT_WOULD_CHANGE, fail, print};
+use util::output::{EXIT_FAILURE, EXIT_OK, EXIT_UNKNOWN, EXIT_WOULD_CHANGE, fail, print};
 use util::print::{pretty, printable};
 
 use crate::failure::Result;
@@ -31,6 +31,9 @@ pub(crate) struct Report {
     /// A step that has failed may still have changed something.
     #[serde(skip)]
     pub(crate) has_started: bool,
+    /// The changes are made, and the outcome says what could not be told.
+    #[serde(skip)]
+    pub(crate) is_unproven: bool,
 }
 
 impl Report {
@@ -66,6 +69,7 @@ impl Report {
             Err(failure) => failure.code,
             Ok(()) if !self.left_to_do.is_empty() => EXIT_FAILURE,
             Ok(()) if would_change => EXIT_WOULD_CHANGE,
+            Ok(()) if self.is_unproven => EXIT_UNKNOWN,
             Ok(()) => EXIT_OK,
         };
         self.error = result.err().map(|failure| failure.message);

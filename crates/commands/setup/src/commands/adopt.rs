@@ -131,7 +131,13 @@ pub(super) fn check_evidence(file: &File, seen: &Observed, address: &str) -> Res
 pub(super) fn complete(first: &File, seen: &Observed) -> Result<(Installation, Vec<String>)> {
     let mut file = first.clone();
     if file.has_jwt_mount() {
-        file.installation.service_account_login |= seen.vault(&file.jwt_role_path(service_accounts::ROLE))?.is_some();
+        // The key also turns the login on in the chart, which a release without it must not gain.
+        let has_release = release::all(seen, &file.service)?.iter().any(|release| release.name == file.name());
+        let is_wanted = file.values["serviceAccountLogin"]["enabled"].as_bool().unwrap_or(!has_release);
+        let is_needed = !teams::in_vault(seen, &file.jwt_mount())?.is_empty();
+
+        let has_role = seen.vault(&file.jwt_role_path(service_accounts::ROLE))?.is_some();
+        file.installation.service_account_login |= has_role && (is_wanted || is_needed);
         add_teams(&mut file, seen)?;
     }
     add_applications(&mut file, seen)?;
@@ -142,7 +148,9 @@ pub(super) fn complete(first: &File, seen: &Observed) -> Result<(Installation, V
 
     let differing = BTreeSet::from_iter(planner.plan.overwritten);
     let note = |path: &String| {
-        format!("{path} is not what `apply` would write, so installation.unmanaged lists it, and it stays as it is.")
+        format!(
+            "{path} is not what `apply` would write, so it stays as it is. Delete it in installation.unmanaged to let `apply` keep it up to date."
+        )
     };
     let notes = differing.iter().map(note).collect();
 

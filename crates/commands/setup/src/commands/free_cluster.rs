@@ -24,6 +24,11 @@ pub(super) async fn check(claim: &Claim<'_>, session: &mut Session<'_>) -> Resul
     let others = session.decide(|seen| {
         let mut others = Vec::new();
         for name in record::installations(seen)?.into_iter().filter(|name| *name != file.name()) {
+            // Only its release can show the cluster of an installation without a JWT mount.
+            if seen.auth_mount(&format!("{name}-jwt"))?.is_none() {
+                continue;
+            }
+
             let (namespace, service) =
                 (record::recorded(seen, name, record::NAMESPACE)?, record::recorded(seen, name, record::SERVICE)?);
             others.push((name.to_owned(), namespace == &*file.installation.namespace && service == &*file.service));

@@ -206,7 +206,7 @@ impl<'a> Start<'a> {
 
     async fn check_cluster(&self, session: &mut Session<'_>) -> Result<()> {
         let (file, wishes) = (&self.file, &self.flags.wishes);
-        if self.kind == Kind::Repetition {
+        if self.kind == Kind::Repetition && !wishes.rebuilt {
             return proofs::cluster(file, &session.servers, &mut session.seen, proofs::DEFAULT).await;
         }
 
@@ -263,6 +263,7 @@ impl<'a> Start<'a> {
 
         let store = &file.installation.store;
         if seen.secrets_mount(store)?.is_none() && self.kind != Kind::Adoption {
+            Planner::new(file, seen).check_free_path(store)?;
             let body = json!({"type": "kv", "options": {"version": "2"}});
             plan.add(
                 FIRST_MOUNTS,
@@ -273,6 +274,15 @@ impl<'a> Start<'a> {
 
         let mut rest = self.rest(seen)?;
         self.check_role_ids(&rest)?;
+        if self.flags.wishes.is_move {
+            if !rest.missing.is_empty() {
+                refuse!(
+                    "this Vault lacks {}. Delete each in installation.unmanaged, and edit it again after the move.",
+                    rest.missing.join(", ")
+                );
+            }
+            plan.notes.push("No lock-out moves with the cluster. Repeat each one in this Vault.".to_owned());
+        }
         let proof_role = file.jwt_role_path(proofs::ROLE);
         for (stage, step) in
             rest.stages.into_iter().flat_map(|(stage, steps)| steps.into_iter().map(move |step| (stage, step)))
@@ -290,7 +300,16 @@ impl<'a> Start<'a> {
         planner.administrator()?;
 
         if self.file.installation.static_token {
-            planner.token_secret(|| values::checked_address(self.flags, &self.address))?;
+            let used = release::address_in_secret(seen, &self.file.installation.namespace)?;
+            let used = used.filter(|used| !release::is_same_address(used, &self.address));
+            if let Some(used) = used.as_ref().filter(|_| self.kind == Kind::New && !self.flags.wishes.is_move) {
+                refuse!(
+                    "the controller's Secret has a token for {used}. Check --context and VAULT_ADDR. A move to this Vault needs --move."
+                );
+            }
+            planner.token_secret(used.is_some() && self.flags.wishes.is_move, || {
+                values::checked_address(self.flags, &self.address)
+            })?;
         }
         if self.flags.own.sample {
             sample::add(&mut planner)?;
@@ -331,15 +350,16 @@ fn first_file(
 ) -> Result<(Kind, Draft, File, Vec<String>)> {
     let flags = source.flags;
     let has_jwt_mount = flags.has_jwt_mount() && old.is_none_or(|old| old.installation.cluster.is_empty());
-    let exists = exists_in_vault(flags, has_jwt_mount, seen)?;
+    let accessors = [seen.auth_mount(&flags.name)?, seen.auth_mount(&format!("{}-jwt", flags.name))?];
+    let [approle_id, jwt_id] = accessors.map(|mount| mount.map(|mount| text(&mount["accessor"])));
+    let is_proven = old.is_some_and(|old| [approle_id, jwt_id].contains(&Some(&old.installation.id)));
+    let exists = is_proven || exists_in_vault(flags, has_jwt_mount, seen)?;
 
     let controller = adopt::controller(flags, namespace, old, has_jwt_mount && exists, seen)?;
     let (draft, notes) = values::draft(source, old, &controller, exists, seen)?;
     let mut installation = draft.installation.clone();
     add_flags(&mut installation, flags, Some(&controller.namespace));
 
-    let accessors = [seen.auth_mount(&flags.name)?, seen.auth_mount(&format!("{}-jwt", flags.name))?];
-    let [approle_id, jwt_id] = accessors.map(|mount| mount.map(|mount| text(&mount["accessor"])));
     let kind = match installation.id.as_str() {
         "" if exists => Kind::Adoption,
         "" => Kind::New,
@@ -436,10 +456,10 @@ fn choose_store(installation: &mut Installation, kind: Kind, seen: &Observed) ->
     if let Some(other) = record::other_user(seen, &name, store)? {
         refuse!("{store}/ is the store of the installation {other}, {remedy}");
     }
-    if let Some(other) = record::other_user(seen, &name, "")?.filter(|_| kind == Kind::New)
+    if let Some(other) = record::unrecorded_user(seen, &name, store)?.filter(|_| kind == Kind::New)
         && seen.secrets_mount(store)?.is_some()
     {
-        refuse!("{store}/ may be the store of the installation {other}, which `init` has not adopted yet, {remedy}");
+        refuse!("{store}/ may be the store of the installation {other}, {remedy}");
     }
     Ok(())
 }

@@ -29,9 +29,9 @@ pub(crate) async fn run(flags: &Client, report: &mut Report) -> Result<()> {
     });
     let plan = plan.await?;
 
-    let outcome =
-        if plan.stages.is_empty() { "It is not locked out." } else { "It can log in again. Replace its pods." };
-    outcome.clone_into(&mut session.report.outcome);
+    let kind = if matches!(flags.name, ClientName::AppRole(_)) { "AppRole" } else { "service account" };
+    let state = if plan.stages.is_empty() { "is not locked out." } else { "can log in again. Replace its pods." };
+    session.report.outcome = format!("The {kind} {} {state}", flags.name);
     session.propose_and_apply(&plan).await
 }
 
@@ -53,7 +53,8 @@ fn approle(file: &File, seen: &Observed, auth: &Auth<'_>, name: &str) -> Result<
     // An interrupted run may have left the cluster with the old role_id.
     if disabled(seen, auth, role_id)?.is_none() {
         let mut planner = Planner::new(file, seen);
-        if let Some((namespace, _)) = &application {
+        if let Some((namespace, account)) = &application {
+            planner.plan.notes.extend(locked_account(file, seen, namespace, account)?);
             planner.role_ids(namespace, &[name.to_owned()])?;
         }
         return Ok(planner.plan);
@@ -73,20 +74,23 @@ fn approle(file: &File, seen: &Observed, auth: &Auth<'_>, name: &str) -> Result<
         plan.notes.push(format!("Give its pods the new role_id: vault read {approle_path}/role-id"));
         return Ok(plan);
     };
-    if let Some(jwt) = lock_out::auth_at(seen, &file.jwt_mount())?
-        && disabled(seen, &jwt, &lock_out::subject(&namespace, &account))?.is_some()
-    {
-        plan.notes.push(format!(
-            "The service account {namespace}/{account} stays locked out of auth/{}. The AppRole does not need it.",
-            jwt.path
-        ));
-    }
+    plan.notes.extend(locked_account(file, seen, &namespace, &account)?);
 
     let (namespace, config_map) = (namespace.to_string(), file.role_id_config_map.to_string());
     let what = format!("write that role_id into the ConfigMap {namespace}/{config_map}");
     let content = Content::RoleIds([(name.to_owned(), approle_path)].into());
     plan.add(OBJECTS, what, Action::Publish { namespace, name: config_map, content, is_in_new_namespace: false });
     Ok(plan)
+}
+
+fn locked_account(file: &File, seen: &Observed, namespace: &str, account: &str) -> Result<Option<String>> {
+    let Some(jwt) = lock_out::auth_at(seen, &file.jwt_mount())? else { return Ok(None) };
+    let note = format!(
+        "The service account {namespace}/{account} stays locked out of auth/{}. The AppRole does not need it.",
+        jwt.path
+    );
+
+    Ok(disabled(seen, &jwt, &lock_out::subject(namespace, account))?.map(|_| note))
 }
 
 fn service_account(seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<Plan> {

@@ -55,9 +55,23 @@ pub(crate) async fn run(flags: &Client, report: &mut Report) -> Result<()> {
             failure.message
         )));
     }
-    session.report.outcome = format!(
-        "It is locked out. Revoked tokens: {revoked}. It still knows the static secrets that it has read, so change them."
-    );
+    // Without a login to stop, only its tokens show that the name is right.
+    let name = flags.name.to_string();
+    if session.report.is_confirmed && revoked == 0 && !plan.stages.contains_key(&ENTITIES) {
+        session.report.has_started = false;
+        return Err(no_login(&file, &name));
+    }
+
+    session.report.is_unproven = plan.is_unproven && revoked == 0;
+    session.report.outcome = if session.report.is_unproven {
+        format!(
+            "{name} cannot log in now. But it has never logged in, so no token was stopped. Check the name, and its pods' label."
+        )
+    } else {
+        format!(
+            "It is locked out. Revoked tokens: {revoked}. It still knows the static secrets that it has read, so change them."
+        )
+    };
     Ok(())
 }
 
@@ -90,17 +104,17 @@ pub(super) fn plan(file: &File, seen: &Observed, flags: &Client, has_cluster: bo
     match &flags.name {
         ClientName::AppRole(name) if flags.mount.is_none() => lock_out.application(file, seen, name)?,
         ClientName::AppRole(name) => {
-            let auth = auth_of(file, seen, flags)?;
-            if !lock_out.approle(seen, &auth, name)? {
-                refuse!("auth/{} has no AppRole {name}. Check the name, and --mount.", auth.path);
-            }
+            lock_out.approle(seen, &auth_of(file, seen, flags)?, name)?;
         }
         ClientName::Account(namespace, account) => {
             let auth = auth_of(file, seen, flags)?;
             if auth.kind == "kubernetes" {
                 lock_out.kubernetes_account(seen, &auth, namespace, account, has_cluster)?;
             } else {
-                lock_out.named_account(file, seen, &auth, namespace, account)?;
+                if flags.mount.is_none() {
+                    check_account_is_alone(file, seen, namespace, account)?;
+                }
+                lock_out.named_account(seen, &auth, namespace, account)?;
             }
         }
     }
@@ -120,9 +134,7 @@ impl LockOut {
             Some(auth) => self.approle(seen, &auth, name)?,
             None => false,
         };
-        let Some((namespace, account)) = split_application(name) else {
-            return if has_approle { Ok(()) } else { Err(no_login(file, name)) };
-        };
+        let Some((namespace, account)) = split_application(name) else { return Ok(()) };
 
         let shared = shared_approle(file, seen, &namespace)?.filter(|shared| shared != name);
         match shared {
@@ -135,17 +147,14 @@ impl LockOut {
         }
 
         let jwt_mount = file.jwt_mount();
-        let Some(auth) = auth_at(seen, &jwt_mount)?.filter(|_| file.has_jwt_mount()) else {
-            return if has_approle { Ok(()) } else { Err(no_login(file, name)) };
-        };
-        let has_role = has_role_for(seen, &auth, &namespace, &account)?;
-        let has_logged_in = seen.entity(auth.accessor, &subject(&namespace, &account))?.is_some();
+        let Some(auth) = auth_at(seen, &jwt_mount)?.filter(|_| file.has_jwt_mount()) else { return Ok(()) };
+        let has_role = has_role_for(seen, &auth, &namespace, &account).map_err(|failure| {
+            let alone = format!(" To stop only the AppRole now, add --mount {}.", file.name());
+            Failure { message: failure.message + if has_approle { &alone } else { "" }, ..failure }
+        })?;
 
         // A name with a typo must not count as locked out.
-        if !has_approle && !has_logged_in {
-            return Err(no_login(file, name));
-        }
-        if has_role || has_logged_in {
+        if has_approle && has_role || has_logged_in(seen, &auth, &namespace, &account)? {
             self.jwt_account(seen, &auth, &namespace, &account)?;
         }
         Ok(())
@@ -153,50 +162,38 @@ impl LockOut {
 
     /// Returns whether the AppRole exists. Its tokens are revoked in any case.
     pub(super) fn approle(&mut self, seen: &Observed, auth: &Auth<'_>, name: &str) -> Result<bool> {
-        self.logins.push(Logins { mount: auth.path.to_owned(), metadata: vec![vec![("role_name", name.to_owned())]] });
+        self.logins.push(Logins {
+            mount: auth.path.to_owned(),
+            metadata: vec![vec![("role_name", name.to_owned())]],
+            checked_roles: None,
+        });
 
         let Some(role_id) = seen.role_id(&format!("auth/{}/role/{name}", auth.path))? else { return Ok(false) };
         self.disable(seen, auth, role_id, &format!("the AppRole {name}"))?;
         Ok(true)
     }
 
-    fn named_account(
-        &mut self,
-        file: &File,
-        seen: &Observed,
-        auth: &Auth<'_>,
-        namespace: &str,
-        account: &str,
-    ) -> Result<()> {
+    fn named_account(&mut self, seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<()> {
         let has_role = has_role_for(seen, auth, namespace, account)?;
 
-        if seen.entity(auth.accessor, &subject(namespace, account))?.is_none() {
-            if let Some(shared) = shared_approle(file, seen, namespace)? {
-                return Err(shares_a_login(&format!("{namespace}/{account}"), &shared));
-            }
-            if !has_role {
-                refuse!(
-                    "no role of auth/{} accepts {namespace}/{account}. Name the AppRole of its pods, or check --mount.",
-                    auth.path
-                );
-            }
-            self.plan
-                .notes
-                .push(format!("{namespace}/{account} has never logged in at auth/{}. Check the name.", auth.path));
-        }
-
-        let approle = format!("{namespace}.{account}");
-        if file.installation.lists(namespace, account) {
-            self.plan
-                .notes
-                .push(format!("The AppRole {approle} still works. To stop both logins, lock out {approle}."));
+        self.plan.is_unproven = !has_logged_in(seen, auth, namespace, account)?;
+        if self.plan.is_unproven && !has_role {
+            refuse!(
+                "no role of auth/{} accepts {namespace}/{account}. Name the AppRole of its pods, or check --mount.",
+                auth.path
+            );
         }
         self.jwt_account(seen, auth, namespace, account)
     }
 
     fn jwt_account(&mut self, seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<()> {
         let metadata = vec![vec![("namespace", namespace.to_owned()), ("service_account", account.to_owned())]];
-        self.logins.push(Logins { mount: auth.path.to_owned(), metadata });
+        let roles = seen.list(&format!("auth/{}/role", auth.path))?.into_iter().map(str::to_owned).collect();
+        self.logins.push(Logins { mount: auth.path.to_owned(), metadata, checked_roles: Some(roles) });
+        self.plan.notes.push(format!(
+            "`let-in` cannot let the service account {namespace}/{account} in at auth/{} again.",
+            auth.path
+        ));
 
         self.disable(seen, auth, &subject(namespace, account), &format!("the service account {namespace}/{account}"))
     }
@@ -250,7 +247,7 @@ pub(super) fn kubernetes_logins(auth: &Auth<'_>, namespace: &str, account: &str)
     let entries =
         vec![("service_account_namespace", namespace.to_owned()), ("service_account_name", account.to_owned())];
 
-    Logins { mount: auth.path.to_owned(), metadata: vec![entries] }
+    Logins { mount: auth.path.to_owned(), metadata: vec![entries], checked_roles: None }
 }
 
 pub(super) fn uid_of<'a>(seen: &'a Observed, namespace: &str, account: &str) -> Result<Option<&'a str>> {
@@ -261,6 +258,31 @@ pub(super) fn uid_of<'a>(seen: &'a Observed, namespace: &str, account: &str) -> 
 
 pub(super) fn subject(namespace: &str, account: &str) -> String {
     format!("system:serviceaccount:{namespace}:{account}")
+}
+
+/// The alias that a lock-out creates has no metadata.
+fn has_logged_in(seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<bool> {
+    let aliases =
+        seen.entity(auth.accessor, &subject(namespace, account))?.and_then(|entity| entity["aliases"].as_array());
+
+    Ok(aliases
+        .into_iter()
+        .flatten()
+        .any(|alias| alias["metadata"].as_object().is_some_and(|metadata| !metadata.is_empty())))
+}
+
+/// Refuses if the pods of this account may have an AppRole's token, which would read on.
+fn check_account_is_alone(file: &File, seen: &Observed, namespace: &str, account: &str) -> Result<()> {
+    let only_account = format!("To stop only the service account, add --mount {}.", file.jwt_mount());
+
+    let approle = format!("{namespace}.{account}");
+    if file.has_approle_mount() && seen.vault(&file.approle_path(&approle))?.is_some() {
+        refuse!("its pods may log in with the AppRole {approle}. To stop both logins, name {approle}. {only_account}");
+    }
+    if let Some(shared) = shared_approle(file, seen, namespace)? {
+        refuse!("{} {only_account}", shares_a_login(&format!("{namespace}/{account}"), &shared).message);
+    }
+    Ok(())
 }
 
 /// Returns the AppRole that a team's pods in this namespace share. Vault knows it also if the file is old.
@@ -321,8 +343,8 @@ fn may_accept(role: &Value, namespace: &str, account: &str) -> bool {
 
 fn no_login(file: &File, name: &str) -> Failure {
     Failure::refused(format!(
-        "{name} has no login of its own in the installation {}. Name the AppRole in its pods' label, or their service account as \
-         NAMESPACE/NAME. For an AppRole that is deleted already, `remove` revokes the tokens.",
+        "{name} has no login of its own in the installation {}, and no token. Name the AppRole in its pods' label, or their service \
+         account as NAMESPACE/NAME.",
         file.name()
     ))
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::lock_out::{self, ENTITIES, LockOut, TOKENS};
 use super::uninstall;
 use crate::failure::{Result, refuse};
-use crate::file::File;
+use crate::file::{File, Login};
 use crate::flags::{Remove, Removed};
 use crate::observed::{Observed, has_policy};
 use crate::plan::{Action, Logins, Plan, Stage};
@@ -66,13 +66,26 @@ fn application(file: &File, seen: &Observed, namespace: &str, name: &str) -> Res
     if file.installation.lists(namespace, name) {
         refuse!("{} still lists {approle}, so the next `apply` would add it again. Delete it there first.", file.path);
     }
-    if name == teams::APPLICATION && seen.vault(&file.approle_path(&teams::previews(namespace)))?.is_some() {
+    let previews = teams::previews(namespace);
+    let serves_team = name == teams::APPLICATION && seen.vault(&file.approle_path(&previews))?.is_some();
+    if serves_team && !file.installation.teams.get(namespace).is_some_and(|team| team.login == Login::ServiceAccount) {
         refuse!("{approle} serves the team {namespace}. Remove the team, or lock out {approle}.");
     }
 
     let mut lock_out = LockOut::default();
     remove_approle(file, seen, &approle, &mut lock_out)?;
+    // The team has changed its login. Its new role has the policy of the previews too.
+    if let Some(auth) = lock_out::auth_at(seen, file.name())?.filter(|_| serves_team) {
+        lock_out.approle(seen, &auth, &previews)?;
+        lock_out.plan.delete(APPROLES, file.approle_path(&previews));
+    }
+
     let mut plan = lock_out.finish();
+    if file.installation.service_account_login {
+        plan.notes.push(format!(
+            "The service account {namespace}/{name} can still read the same secrets. `lock-out` stops that."
+        ));
+    }
 
     let config_map = &file.role_id_config_map;
     let path = objects::config_map(namespace, config_map);
@@ -174,7 +187,7 @@ fn team(file: &File, seen: &Observed, team: &str) -> Result<Plan> {
 
     plan.delete(DEVELOPERS, policy::path(&developers));
     plan.notes.push(
-        "Wait six days before you give the name to another team. Until then, an old token would get its permissions."
+        "A token of one of its service accounts can log in until it expires. So delete its secrets, and wait six days before you give the name to another team."
             .to_owned(),
     );
     Ok(plan)
@@ -193,7 +206,7 @@ fn remove_previews_role(
     if !is_foreign {
         metadata.push(vec![("namespace", team.to_owned())]);
     }
-    lock_out.logins.push(Logins { mount: file.jwt_mount(), metadata });
+    lock_out.logins.push(Logins { mount: file.jwt_mount(), metadata, checked_roles: None });
 
     let (path, name) = (file.jwt_role_path(&previews), file.policy_name(&previews));
     let Some(role) = seen.vault(&path)? else { return Ok(()) };

@@ -21,9 +21,12 @@ const OTHER_MOUNT: Stage = 3;
 const ID_MOUNT: Stage = 4;
 
 pub(super) async fn run(file: &File, common: &Common, session: &mut Session<'_>) -> Result<()> {
-    // A run that has deleted the JWT mount has finished with the cluster, which nothing can prove any more.
-    let has_cluster =
-        !file.has_jwt_mount() || session.decide(|seen| Ok(seen.auth_mount(&file.jwt_mount())?.is_some())).await?;
+    // A run that has deleted the CA and the JWT mount has finished with the cluster, which nothing can prove any more.
+    let has_mount = |seen: &Observed| {
+        Ok(seen.auth_mount(&file.jwt_mount())?.is_some()
+            || seen.secrets_mount(&format!("{}-pki", file.name()))?.is_some())
+    };
+    let has_cluster = !file.has_jwt_mount() || session.decide(has_mount).await?;
     if has_cluster {
         session.prove_cluster(file, common, None).await?;
     }
@@ -202,16 +205,24 @@ fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
         }
     }
 
-    let is_ours = |mount: Option<&Value>| mount.is_some_and(|mount| mount["description"] == DESCRIPTION);
-    if is_ours(seen.secrets_mount(&format!("{name}-pki"))?) {
-        plan.add(
-            PKI,
-            format!("destroy the CA in {name}-pki/"),
-            Action::Delete { path: format!("sys/mounts/{name}-pki") },
-        );
+    match seen.secrets_mount(&format!("{name}-pki"))? {
+        Some(mount) if mount["description"] == DESCRIPTION => {
+            plan.add(
+                PKI,
+                format!("destroy the CA in {name}-pki/"),
+                Action::Delete { path: format!("sys/mounts/{name}-pki") },
+            );
+        }
+        Some(_) => refuse!(
+            "{name}-pki/ has another description than {DESCRIPTION:?}. Set that again, or disable or move that mount yourself."
+        ),
+        None => {}
     }
+
+    // The two proofs show whose these are. Only an AppRole mount that is not the id may belong to others.
     for mount in [name, &jwt_mount] {
-        if is_ours(seen.auth_mount(mount)?) {
+        let is_proven = mount == file.id_mount() || mount == jwt_mount;
+        if seen.auth_mount(mount)?.is_some_and(|found| is_proven || found["description"] == DESCRIPTION) {
             let stage = if mount == file.id_mount() { ID_MOUNT } else { OTHER_MOUNT };
             let what = format!("disable auth/{mount}, which revokes all its tokens and leases");
             plan.add(stage, what, Action::Delete { path: format!("sys/auth/{mount}") });

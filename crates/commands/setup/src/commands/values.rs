@@ -42,7 +42,9 @@ pub(super) fn draft(
     let mut draft = match (old, of_release) {
         (Some(old), _) => old.clone(),
         (None, Some((name, values))) => {
-            notes.push(format!("The file has the values of the release {name}, without its images."));
+            notes.push(format!(
+                "The file has the values of the release {name}, without the tags and digests of its images."
+            ));
             parse(&format!("{}{}", header(flags), yaml(&without_old_values(values))))?
         }
         (None, None) => parse(&header(flags))?,
@@ -102,7 +104,7 @@ fn contains(all: &Value, part: &Value) -> bool {
     }
 }
 
-/// The chart brings its own images. It also has a binding by default, which a release with its own bindings must not gain.
+/// The chart brings the versions of its images. It also has a binding by default, which a release with its own bindings must not gain.
 fn without_old_values(mut values: Value) -> Value {
     let remove = |value: Option<&mut Value>, keys: &[&str]| {
         if let Some(Value::Object(fields)) = value {
@@ -112,8 +114,8 @@ fn without_old_values(mut values: Value) -> Value {
             });
         }
     };
-    remove(values.pointer_mut("/image"), &["repository", "tag", "digest"]);
-    remove(values.pointer_mut("/injection/image"), &["repository", "tag", "digest"]);
+    remove(values.pointer_mut("/image"), &["tag", "digest"]);
+    remove(values.pointer_mut("/injection/image"), &["tag", "digest"]);
     remove(values.pointer_mut("/injection"), &[]);
     remove(Some(&mut values), &["bindingsRequired"]);
 
@@ -172,6 +174,10 @@ fn chosen(source: &Source<'_>, controller: &Controller, seen: &Observed) -> Vec<
     }
     if controller.account != controller.service {
         sections.push(json!({"serviceAccount": {"name": controller.account}}));
+    }
+    // Two installations would overwrite each other's role_ids.
+    if flags.wishes.share_cluster && !flags.wishes.rebuilt && !flags.no_controller {
+        sections.push(json!({"injection": {"roleIdConfigMap": format!("{}-role-ids", flags.name)}}));
     }
     if flags.no_controller {
         sections.push(json!({"controller": {"enabled": false}}));

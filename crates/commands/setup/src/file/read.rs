@@ -61,6 +61,14 @@ impl Draft {
             }
         }
 
+        let starts = ["sys/policies/acl/", "sys/mounts/", "sys/auth/", "auth/", "secrets/"];
+        let is_object = |path: &&String| path.contains("/roles/") || starts.iter().any(|start| path.starts_with(start));
+        if let Some(path) = installation.unmanaged.iter().find(|path| !is_object(path)) {
+            return Err(format!(
+                "installation.unmanaged has {path:?}, which is no path such as sys/policies/acl/NAME or auth/MOUNT/role/NAME"
+            ));
+        }
+
         let file = File {
             path: path.to_owned(),
             service: setting(&values, "fullnameOverride")?.map_or_else(|| PRODUCT.parse(), Ok)?,

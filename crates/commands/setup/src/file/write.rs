@@ -36,6 +36,13 @@ pub(crate) fn with_installation(old: &Draft, installation: &Installation, path: 
         values
     };
 
+    let kept: std::collections::BTreeSet<&str> = text.lines().collect();
+    if old.text.lines().any(|line| line.contains('#') && !kept.contains(line)) {
+        return Err(Failure::invalid(format!(
+            "an edit of {path} would lose a comment. Write these lines into it yourself:\n\n{block}"
+        )));
+    }
+
     match Draft::parse(text.as_bytes()) {
         Ok(new) if new.installation == *installation && others(&new) == others(old) => Ok(text),
         _ => Err(Failure::invalid(format!(

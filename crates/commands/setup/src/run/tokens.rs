@@ -6,6 +6,9 @@
 //!
 //! Must never happen: a request that enables an entity.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
 use futures::{StreamExt as _, stream};
 use http::Method;
 use serde_json::{Value, json};
@@ -49,19 +52,29 @@ impl Run<'_> {
 
     /// A token that is created after the list is not among those to revoke.
     pub(super) async fn revoke(&self, logins: &[Logins]) -> Result<()> {
+        let unattributed = RefCell::new(BTreeSet::new());
         let revoke_if_ours = async |accessor: &str| {
             let body = json!({"accessor": accessor});
             let Some(token) = self.unless_gone(LOOKUP, &body).await? else { return Ok(()) };
+            let token = &token["data"];
 
-            if logins.iter().any(|logins| self.is_of(logins, &token["data"]))
-                && self.unless_gone(REVOKE, &body).await?.is_some()
-            {
+            if !logins.iter().any(|logins| self.is_of(logins, token)) {
+                let mounts = logins.iter().filter(|logins| may_be_of(logins, token)).map(|logins| &logins.mount);
+                unattributed.borrow_mut().extend(mounts);
+            } else if self.unless_gone(REVOKE, &body).await?.is_some() {
                 self.revoked_tokens.set(self.revoked_tokens.get() + 1);
             }
             Ok(())
         };
+        self.for_each_key(ACCESSORS, "tokens", revoke_if_ours).await?;
 
-        self.for_each_key(ACCESSORS, "tokens", revoke_if_ours).await
+        if let Some(mount) = unattributed.take().first() {
+            refuse!(
+                "a token from a deleted role of auth/{mount} still works, and does not say whose it is. Run `vault token revoke \
+                 -mode=path auth/{mount}/login`, which ends each login there."
+            );
+        }
+        Ok(())
     }
 
     fn is_of(&self, logins: &Logins, token: &Value) -> bool {
@@ -133,4 +146,14 @@ impl Run<'_> {
             Err(failure) => Err(failure),
         }
     }
+}
+
+/// A token's display name ends with its alias.
+fn may_be_of(logins: &Logins, token: &Value) -> bool {
+    let has_unchecked_role =
+        logins.checked_roles.as_ref().is_some_and(|roles| !roles.iter().any(|role| token["meta"]["role"] == **role));
+
+    has_unchecked_role
+        && token["path"] == format!("auth/{}/login", logins.mount)
+        && !text(&token["display_name"]).contains("system:serviceaccount:")
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::{OBJECTS, Planner, is_kv2, teams};
+use super::{MOUNTS, OBJECTS, Planner, is_kv2, teams};
 use crate::failure::{Result, refuse};
 use crate::file::{Application, File, Login};
 use crate::names::split_application;
@@ -32,7 +32,7 @@ pub(super) fn listed(file: &File) -> BTreeMap<(&str, &str), Application> {
 /// leases never end early, and it survives a Vault that is sealed for three hours.
 pub(crate) fn settings(policy: &str) -> Value {
     json!({
-        "token_policies": [policy], "bind_secret_id": true, "secret_id_num_uses": 1, "secret_id_ttl": 600, "token_period": 6 * 3_600,
+        "token_policies": [policy], "token_type": "default", "bind_secret_id": true, "secret_id_num_uses": 1, "secret_id_ttl": 600, "token_period": 6 * 3_600,
     })
 }
 
@@ -177,7 +177,14 @@ impl Planner<'_> {
                 self.check_role_id(approle, role_id)?;
             }
 
+            if role_id.is_none() && !self.file.manages(&path) {
+                continue;
+            }
+
             let old = published[approle].as_str();
+            if let Some(old) = old.filter(|_| role_id.is_none()) {
+                self.stop_old_tokens(approle, old)?;
+            }
             if role_id.is_none() || old != role_id {
                 details.push(format!("{} {approle}", if old.is_some() { "replace" } else { "add" }));
                 wanted.insert(approle.clone(), path);
@@ -193,7 +200,7 @@ impl Planner<'_> {
             self.file.installation.teams.contains_key(namespace) && matches!(in_cluster, Ok(None));
         if !is_in_new_namespace && in_cluster.is_ok_and(|found| !found.is_some_and(objects::is_active)) {
             self.plan.left_to_do.push(format!(
-                "The role_ids of {namespace} need their namespace: kubectl create namespace {namespace}"
+                "The role_ids of {namespace} need their namespace: kubectl create namespace {namespace}. Or remove its applications."
             ));
             return Ok(());
         }
@@ -206,6 +213,19 @@ impl Planner<'_> {
             is_in_new_namespace,
         };
         self.plan.add_with_details(OBJECTS, what, details, action);
+        Ok(())
+    }
+
+    /// The tokens of an AppRole that somebody has deleted would get the new policy with the same name.
+    fn stop_old_tokens(&mut self, approle: &str, role_id: &str) -> Result<()> {
+        let Some(mount) = self.seen.auth_mount(self.file.name())? else { return Ok(()) };
+        let accessor = text(&mount["accessor"]);
+
+        if let Some(entity) = self.seen.entity(accessor, role_id)?.filter(|entity| entity["disabled"] != true) {
+            let entity = Some(text(&entity["id"]).to_owned());
+            let action = Action::Disable { accessor: accessor.to_owned(), alias: role_id.to_owned(), entity };
+            self.plan.add(MOUNTS, format!("stop the tokens of the deleted AppRole {approle}"), action);
+        }
         Ok(())
     }
 

@@ -46,6 +46,11 @@ impl Planner<'_> {
     fn ca(&mut self, pki: &str) -> Result<Option<String>> {
         let path = format!("sys/mounts/{pki}");
         let Some(mount) = self.seen.secrets_mount(pki)? else {
+            self.check_free_path(pki)?;
+            if self.file.installation.store.split('/').next() == pki.split('/').next() && !pki.contains('/') {
+                refuse!("the CA needs the path {pki}/. Name another store.");
+            }
+
             let body = json!({"type": "pki", "description": DESCRIPTION, "config": {"max_lease_ttl": CA_TTL}});
             self.plan.add(MOUNTS, format!("enable PKI at {pki}/"), Action::update(path, body));
             self.generate_ca(pki);

@@ -33,10 +33,9 @@ fn mount_settings() -> serde_json::Value {
 
 pub(crate) fn approle_mount(file: &File, plan: &mut Plan, stage: Stage) {
     let name = file.name();
-    let mut body = json!({"type": "approle"});
+    let mut body = json!({"type": "approle", "options": record::of(file)});
     if file.has_jwt_mount() {
         body["description"] = DESCRIPTION.into();
-        body["options"] = record::of(file).into();
     }
 
     plan.add(stage, format!("enable AppRole auth at auth/{name}"), enable_auth(name, body));
@@ -74,7 +73,7 @@ impl Planner<'_> {
         match self.seen.auth_mount(name)? {
             // Without an id, `init` has planned it already.
             None if file.id_mount() != name => approle_mount(file, &mut self.plan, MOUNTS),
-            Some(mount) if mount["description"] != DESCRIPTION => {
+            Some(mount) if file.id_mount() != name && mount["description"] != DESCRIPTION => {
                 refuse!("auth/{name} belongs to others, and the controller could use each of its AppRoles.");
             }
             Some(mount) if mount["config"]["user_lockout_config"]["user_lockout_disable"] != true => {
@@ -146,17 +145,17 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Only `init` knows the address at which pods reach Vault. An existing Secret keeps its token.
-    pub(crate) fn token_secret(&mut self, address: impl Fn() -> Result<String>) -> Result<()> {
+    /// Only `init` knows the address at which pods reach Vault. An existing Secret keeps its token, unless `replaces` is set.
+    pub(crate) fn token_secret(&mut self, replaces: bool, address: impl Fn() -> Result<String>) -> Result<()> {
         let namespace = self.file.installation.namespace.to_string();
         let is_in_new_namespace = self.seen.cluster(&objects::namespace(&namespace))?.is_none();
         if is_in_new_namespace {
             self.create_namespace(&namespace, "restricted", None);
-        } else if self.seen.cluster(&objects::secret(&namespace, PRODUCT))?.is_some() {
+        } else if !replaces && self.seen.cluster(&objects::secret(&namespace, PRODUCT))?.is_some() {
             return Ok(());
         }
 
-        let what = format!("create the Secret {namespace}/{PRODUCT}, with a token for the controller");
+        let what = format!("write the Secret {namespace}/{PRODUCT}, with a token for the controller");
         let content = Content::ControllerToken { address: address()? };
         self.plan.add(
             OBJECTS,
@@ -171,6 +170,7 @@ impl Planner<'_> {
     pub(super) fn watcher(&mut self) -> Result<()> {
         let file = self.file;
         if !file.has_watcher() {
+            self.note_unwanted_role(WATCHER_ROLE, "watcher.enabled");
             return Ok(());
         }
 

@@ -58,8 +58,8 @@ impl<'a> Planner<'a> {
         record::check_store(file, self.seen)?;
 
         if namespace.is_none() {
+            self.record()?;
             if file.has_jwt_mount() {
-                self.record()?;
                 self.role(&file.jwt_role_path(proofs::ROLE), &proofs::role())?;
             }
             self.controller()?;
@@ -84,7 +84,7 @@ impl<'a> Planner<'a> {
 
     fn policy_if(&mut self, is_ours: bool, name: &str, rules: &str) -> Result<()> {
         let path = policy::path(name);
-        if !self.file.manages(&path) {
+        if self.is_unmanaged(&path) {
             return Ok(());
         }
 
@@ -111,7 +111,7 @@ impl<'a> Planner<'a> {
 
     /// Durations are in seconds, as Vault returns them.
     fn role(&mut self, path: &str, settings: &Value) -> Result<()> {
-        if !self.file.manages(path) {
+        if self.is_unmanaged(path) {
             return Ok(());
         }
 
@@ -131,6 +131,45 @@ impl<'a> Planner<'a> {
         if !details.is_empty() {
             self.plan.overwritten.push(path.clone());
             self.plan.add_with_details(ROLES, format!("change the role {path}"), details, Action::update(path, body));
+        }
+        Ok(())
+    }
+
+    fn is_unmanaged(&mut self, path: &str) -> bool {
+        if self.file.manages(path) {
+            return false;
+        }
+
+        if matches!(self.seen.vault(path), Ok(None)) {
+            self.plan.missing.push(path.to_owned());
+            self.plan
+                .notes
+                .push(format!("Vault lacks {path}. Write it yourself, or delete it in installation.unmanaged."));
+        }
+        true
+    }
+
+    fn note_unwanted_role(&mut self, role: &str, key: &str) {
+        let path = self.file.jwt_role_path(role);
+
+        if self.file.has_jwt_mount() && matches!(self.seen.vault(&path), Ok(Some(_))) {
+            self.plan.notes.push(format!(
+                "Only Vault has the role {role}, and its login still works. Set {key}, or run `vault delete {path}`."
+            ));
+        }
+    }
+
+    /// Vault refuses a mount above or below another one.
+    pub(crate) fn check_free_path(&self, path: &str) -> Result<()> {
+        let is_below = |long: &str, short: &str| long.strip_prefix(short).is_some_and(|rest| rest.starts_with('/'));
+        let mounts = self.seen.secrets_mounts()?.map(|(mount, _)| mount).chain(["auth"]);
+
+        if let Some(mount) =
+            mounts.into_iter().find(|mount| *mount == path || is_below(path, mount) || is_below(mount, path))
+        {
+            refuse!(
+                "Vault cannot have a new mount at {path}/, because it has {mount}/. Name a whole mount, or a free path."
+            );
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::{DESCRIPTION, Planner, SETTINGS};
 use crate::failure::{Result, refuse};
-use crate::file::File;
+use crate::file::{File, STATIC_MOUNT};
 use crate::observed::{Observed, text};
 use crate::plan::Action;
 
@@ -20,7 +20,9 @@ const ACCOUNT: &str = "controller_account";
 
 /// An interrupted run may have left only one of the two mounts.
 pub(crate) fn installations(seen: &Observed) -> Result<BTreeSet<&str>> {
-    let ours = seen.auth_mounts()?.filter(|(_, mount)| mount["description"] == DESCRIPTION);
+    let ours = seen
+        .auth_mounts()?
+        .filter(|(_, mount)| mount["description"] == DESCRIPTION || mount["options"][NAMESPACE].is_string());
     let names =
         ours.filter_map(|(path, mount)| if mount["type"] == "jwt" { path.strip_suffix("-jwt") } else { Some(path) });
 
@@ -57,6 +59,21 @@ pub(crate) fn other_user<'a>(seen: &'a Observed, name: &str, store: &str) -> Res
     Ok(None)
 }
 
+/// Returns an AppRole mount without a record whose controller may use this store. Only a wide token can see that.
+pub(crate) fn unrecorded_user<'a>(seen: &'a Observed, name: &str, store: &str) -> Result<Option<&'a str>> {
+    for (mount, _) in seen.auth_mounts()?.filter(|(path, mount)| mount["type"] == "approle" && *path != name) {
+        let uses_store = match seen.policy(&format!("{mount}-administrator")) {
+            Ok(Some(policy)) => policy.contains(&format!("\"{store}/metadata/\"")),
+            _ => mount == STATIC_MOUNT && matches!(seen.vault(super::TOKEN_ROLE), Ok(Some(_))),
+        };
+
+        if uses_store && recorded(seen, mount, STORE)?.is_empty() {
+            return Ok(Some(mount));
+        }
+    }
+    other_user(seen, name, "")
+}
+
 /// The first user of a store need not state that others have joined it.
 pub(super) fn check_store(file: &File, seen: &Observed) -> Result<()> {
     let store = &file.installation.store;
@@ -76,7 +93,8 @@ pub(super) fn check_store(file: &File, seen: &Observed) -> Result<()> {
 impl Planner<'_> {
     pub(super) fn record(&mut self) -> Result<()> {
         let mount = self.file.id_mount();
-        if self.seen.auth_mount(&mount)?.is_none() {
+        let may_be_of_others = !self.file.has_jwt_mount() && recorded(self.seen, self.file.name(), STORE)?.is_empty();
+        if self.seen.auth_mount(&mount)?.is_none() || may_be_of_others {
             return Ok(());
         }
 
@@ -86,6 +104,11 @@ impl Planner<'_> {
             let old = recorded(self.seen, self.file.name(), key)?;
             if old != value {
                 details.push(format!("{key}: {old:?} becomes {value}"));
+                if key != STORE && !old.is_empty() {
+                    self.plan.notes.push(format!(
+                        "A running controller loses its login, until Helm has installed one with {value}."
+                    ));
+                }
             }
         }
 

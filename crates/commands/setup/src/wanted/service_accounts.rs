@@ -46,6 +46,7 @@ impl Planner<'_> {
         let file = self.file;
         self.note_roles_without_audience();
         if !file.installation.service_account_login {
+            self.note_unwanted_role(ROLE, "installation.serviceAccountLogin");
             return Ok(());
         }
         self.require_kv2_store("installation.serviceAccountLogin")?;
