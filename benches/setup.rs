@@ -129,7 +129,7 @@ impl Run<'_> {
         let request = json!({"policies": ["default"]});
         let create = async |_| self.vault.write("auth/token/create", &request).await.map(drop);
 
-        stream::iter((0..count).map(Ok)).try_for_each_concurrent(CREATIONS_AT_ONCE, |number| create(number)).await
+        stream::iter((0..count).map(Ok)).try_for_each_concurrent(CREATIONS_AT_ONCE, create).await
     }
 
     async fn log_in(&self, approle: &str) -> Result<String> {

@@ -1,7 +1,7 @@
 //! Follows the Kustomize guide with printed manifests in another namespace: from an empty Vault to a secret in a pod,
 //! and back.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};

@@ -146,6 +146,8 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
     site.run("INSTALLATION=approle sh $OLD/add-application.sh --apply default web").await?;
     let installation = adopt(&site, "approle.yaml", "approle --static-token --store secret").await?;
     ensure!(installation["applications"] == json!({"default": {"web": {}}}), "{installation}");
+    // The script has left it to the user to name that AppRole in the controller's policy.
+    ensure!(installation["unmanaged"] == json!(["sys/policies/acl/kubernetes-vault"]), "{installation}");
     site.run("grep 'pkiMount: team/pki' approle.yaml").await?;
 
     site.bed.stop().await;

@@ -20,7 +20,7 @@ async fn exit_code(site: &Site, command: &str) -> Result<Value> {
     let report: Value = serde_json::from_str(&site.run(&format!("kubernetes-vault {command} -o json; true")).await?)?;
     let code = site.run(&format!("kubernetes-vault {command} &> /dev/null; echo $?")).await?;
 
-    ensure!(report["exitCode"].to_string() == code.trim(), "it exits with {code}: {report}");
+    ensure!(report["exitCode"] == code.trim().parse::<u8>()?, "it exits with {code}: {report}");
     Ok(report["exitCode"].clone())
 }
 

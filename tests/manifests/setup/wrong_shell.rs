@@ -177,7 +177,7 @@ impl Sites {
 }
 
 pub(super) async fn each_command(third: &Testbed) -> Result<()> {
-    let sites = Sites::start(third).await?;
+    let sites = Box::pin(Sites::start(third)).await?;
     let (site, vault) = (&sites.production, &sites.production.bed);
     sites.both(SET_UP).await?;
     add_users_and_second_vault(&sites).await?;
@@ -299,7 +299,7 @@ fn judge(command: &Command, name: &str, result: &Result<String>, before: &Object
 
 /// Nothing can be proven for a new or a rebuilt cluster.
 pub(super) async fn first_runs(third: &Testbed) -> Result<()> {
-    let sites = Sites::start(third).await?;
+    let sites = Box::pin(Sites::start(third)).await?;
     let site = &sites.production;
     let production = "KUBECONFIG=$PRODUCTION k init production --context testbed --store secret --application shop.web";
     site.run(&format!("kubectl --kubeconfig $PRODUCTION create namespace shop && {production}")).await?;

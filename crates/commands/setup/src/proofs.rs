@@ -149,7 +149,7 @@ pub(crate) async fn log_in(mount: &str, token: &Document, servers: &Servers) -> 
                 return Ok(Trust::OtherCluster);
             }
             Answer::Rejected(cause) | Answer::Denied(cause) => {
-                why = format!("auth/{mount} refuses the login: {cause}.")
+                why = format!("auth/{mount} refuses the login: {cause}.");
             }
             Answer::Absent => break,
         }

@@ -199,7 +199,7 @@ fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
         match seen.policy(&policy)? {
             Some(_) if is_ours => plan.delete(POLICIES, path),
             Some(_) => {
-                plan.notes.push(format!("The policy {policy} stays, because it is unmanaged or may belong to others."))
+                plan.notes.push(format!("The policy {policy} stays, because it is unmanaged or may belong to others."));
             }
             None => {}
         }

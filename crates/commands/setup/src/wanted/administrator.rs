@@ -40,7 +40,7 @@ pub(crate) fn rules(file: &File) -> String {
     }
     match pki {
         Some(pki) if file.manages(&format!("sys/mounts/{pki}")) => {
-            whole.extend([format!("sys/mounts/{pki}"), format!("{pki}/*")])
+            whole.extend([format!("sys/mounts/{pki}"), format!("{pki}/*")]);
         }
         Some(pki) => whole.extend([
             format!("{pki}/roles/kubernetes-vault-*"),

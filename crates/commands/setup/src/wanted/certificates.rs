@@ -39,7 +39,7 @@ impl Planner<'_> {
         self.role(&format!("{pki}/roles/kubernetes-vault-metrics"), &metrics)?;
         self.role(&format!("{pki}/roles/kubernetes-vault-peer"), &peer)?;
         self.role(&format!("{pki}/roles/prometheus"), &prometheus)?;
-        self.prometheus_certificate(pki, ca.unwrap_or_default())
+        self.prometheus_certificate(pki, &ca.unwrap_or_default())
     }
 
     /// Returns the CA's certificate, if it exists already.
@@ -95,7 +95,7 @@ impl Planner<'_> {
         );
     }
 
-    fn prometheus_certificate(&mut self, pki: String, ca: String) -> Result<()> {
+    fn prometheus_certificate(&mut self, pki: String, ca: &str) -> Result<()> {
         let file = self.file;
         let (namespace, name) = (file.installation.namespace.to_string(), format!("{}-scraper", file.service));
         let own_path = format!("secrets/{name}");

@@ -103,11 +103,10 @@ impl Planner<'_> {
         if old.is_empty() {
             approles.insert("sample-app".to_owned());
         }
-        if !self.is_adopting {
-            approles.extend(
-                super::applications::listed(file).into_keys().map(|(namespace, name)| format!("{namespace}.{name}")),
-            );
-        }
+
+        approles.extend(
+            super::applications::listed(file).into_keys().map(|(namespace, name)| format!("{namespace}.{name}")),
+        );
 
         let rules = String::from_iter(approles.iter().map(|approle| secret_id_rules(file, approle)));
         self.policy(PRODUCT, &(rules + &policy::rule(TOKEN_ROLE, &["read"])), TOKEN_ROLE)?;
