@@ -114,7 +114,7 @@ impl Operator {
 
         let vault = bed.vault()?;
         let client = vault.program().parent().map(Path::to_path_buf).context("Vault's program is nowhere")?;
-        Ok(Self { name, folder, address: vault.address().to_owned(), client, kubeconfig: bed.kubeconfig().into() })
+        Ok(Self { name, folder, address: vault.address().to_owned(), client, kubeconfig: bed.kubeconfig() })
     }
 
     async fn run(&self, commands: &str) -> Result<()> {
