@@ -93,6 +93,8 @@ const COMMANDS: [Command; 9] = [
             "sys/policies/acl/staging-controller",
             "sys/policies/acl/staging-applications",
             "sys/policies/acl/staging-administrator",
+            "identity/lookup/entity",
+            "identity/entity/id/+",
         ],
     },
     Command {

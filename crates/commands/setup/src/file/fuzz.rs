@@ -3,7 +3,7 @@ use super::{Draft, write};
 #[test]
 fn installation_file() {
     let seeds = [
-        "# a\ninstallation:\n  name: a # b\n  id: auth_approle_1\n  applications:\n    shop:\n      web:\n        read:\n        - a/b\nz: 1\n",
+        "# a\ninstallation:\n  name: a # b\n  namespace: b\n  store: c\n  id: auth_approle_1\n  applications:\n    shop:\n      web:\n        read:\n        - a/b\nz: 1\n",
         "vault: {addr: a}\r\ninstallation: {name: a, namespace: b, store: c, teams: {red: {login: approle}}}\r\n",
     ];
 

@@ -96,8 +96,10 @@ impl File {
 fn parse<T: DeserializeOwned>(text: &str) -> std::result::Result<T, String> {
     let options = serde_saphyr::options! { with_snippet: false, leading_zero_numbers_as_strings: true };
 
+    let hint = if text.contains('\u{a0}') { ". The file has a no-break space: type an ordinary one" } else { "" };
+
     serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| error.render_with_formatter(&UserMessageFormatter))
+        .map_err(|error| error.render_with_formatter(&UserMessageFormatter) + hint)
 }
 
 fn setting<T: FromStr<Err = String>>(values: &Value, key: &str) -> std::result::Result<Option<T>, String> {

@@ -27,6 +27,7 @@ fn an_error_names_its_line() {
     for (rest, words, line) in [
         ("  applications:\n    shop: {web: {}}\n    shop: {db: {}}\n", "duplicate", 8),
         ("  teams: {}\ninstallation: {}\n", "duplicate", 7),
+        ("  sharesStore:\u{a0}true\n  teams: {}\n", "no-break space", 6),
         ("  application: {}\n", "unknown field", 6),
         ("  applications:\n    shop:\n      web: {raed: [a]}\n", "unknown field", 8),
         ("  applications:\n    shop.x: {}\n", "not a Kubernetes name", 7),
