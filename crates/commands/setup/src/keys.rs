@@ -10,6 +10,7 @@ use pem::{EncodeConfig, LineEnding, Pem};
 use serde_json::Value;
 
 use crate::failure::{Failure, Result};
+use crate::observed::strings;
 
 pub(crate) const PATH: &str = "/openid/v1/jwks";
 
@@ -52,7 +53,7 @@ fn der(key: &Value) -> Option<PublicKeyX509Der<'static>> {
 
 /// Returns the keys in the configuration of a JWT mount, in the form of [`of_jwks`].
 pub(crate) fn of_config(config: &Value) -> Vec<String> {
-    let texts = config["jwt_validation_pubkeys"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let texts = strings(&config["jwt_validation_pubkeys"]).into_iter();
 
     texts.filter_map(|text| pem::parse(text).ok()).map(|key| pem(key.tag(), key.contents())).collect()
 }

@@ -16,6 +16,8 @@ pub(crate) struct Plan {
     pub(crate) left_to_do: Vec<String>,
     /// The paths of the existing objects that a step would overwrite.
     pub(crate) overwritten: Vec<String>,
+    /// The AppRoles whose published role_id a step would replace.
+    pub(crate) replaced_role_ids: Vec<String>,
     /// The paths in `installation.unmanaged` that Vault lacks.
     pub(crate) missing: Vec<String>,
     /// Nothing shows yet that the plan is about the client that the user means.

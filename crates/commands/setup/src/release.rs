@@ -31,6 +31,12 @@ pub(crate) struct Release {
     pub(crate) address: String,
 }
 
+impl Release {
+    pub(crate) fn is_in_place_of(&self, file: &File) -> bool {
+        self.namespace == *file.installation.namespace && self.service == *file.service
+    }
+}
+
 /// After a move, two Vaults trust the same cluster, and only the release says which one is in use. A user with rights in
 /// another namespace cannot see that.
 pub(crate) fn check_id(file: &File, seen: &Observed) -> Result<()> {
@@ -41,7 +47,7 @@ pub(crate) fn check_id(file: &File, seen: &Observed) -> Result<()> {
     };
 
     let id = text(&config_map["data"]["id"]);
-    if id != file.installation.id && id != file.installation.replaces {
+    if !file.installation.has_id(id) {
         refuse!(
             "the release in this cluster has the installation {} with the id {id}, and {} has another id. Use the file of that release.",
             text(&config_map["data"]["name"]),
@@ -73,6 +79,11 @@ pub(crate) fn all(seen: &Observed, service: &str) -> Result<Vec<Release>> {
         }
     }
     Ok(releases)
+}
+
+/// Returns those of [`all`] that have this installation's name.
+pub(crate) fn of_installation(seen: &Observed, name: &str, service: &str) -> Result<Vec<Release>> {
+    Ok(all(seen, service)?.into_iter().filter(|release| release.name == name).collect())
 }
 
 fn of_controller(seen: &Observed, namespace: &str, service: &str, configuration: &str) -> Result<Release> {

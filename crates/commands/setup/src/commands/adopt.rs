@@ -78,11 +78,10 @@ pub(super) fn check_release(file: &File, seen: &Observed) -> Result<()> {
 
     let address = file.text("/vault/addr");
     for release in release::all(seen, &file.service)? {
-        let is_in_our_place = release.namespace == *file.installation.namespace && release.service == *file.service;
         let has_other_address =
             !address.is_empty() && !release.address.is_empty() && !release::is_same_address(address, &release.address);
 
-        if is_in_our_place
+        if release.is_in_place_of(file)
             && (release.name != file.name() || has_other_address)
             && file.installation.replaces.is_empty()
         {
@@ -100,7 +99,7 @@ pub(super) fn check_release(file: &File, seen: &Observed) -> Result<()> {
 
 /// Without a JWT mount, Vault knows nothing about the cluster. So the cluster must show that it uses this Vault.
 pub(super) fn check_evidence(file: &File, seen: &Observed, address: &str) -> Result<()> {
-    let releases = release::all(seen, &file.service)?.into_iter().filter(|release| release.name == file.name());
+    let releases = release::of_installation(seen, file.name(), &file.service)?.into_iter();
     let mut addresses: Vec<String> = releases.map(|release| release.address).collect();
     if file.installation.static_token {
         addresses.extend(release::address_in_secret(seen, &file.installation.namespace)?);
@@ -132,7 +131,7 @@ pub(super) fn complete(first: &File, seen: &Observed) -> Result<(Installation, V
     let mut file = first.clone();
     if file.has_jwt_mount() {
         // The key also turns the login on in the chart, which a release without it must not gain.
-        let has_release = release::all(seen, &file.service)?.iter().any(|release| release.name == file.name());
+        let has_release = !release::of_installation(seen, file.name(), &file.service)?.is_empty();
         let is_wanted = file.values["serviceAccountLogin"]["enabled"].as_bool().unwrap_or(!has_release);
         let is_needed = !teams::in_vault(seen, &file.jwt_mount())?.is_empty();
 

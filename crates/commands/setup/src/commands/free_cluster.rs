@@ -60,8 +60,9 @@ pub(super) async fn check(claim: &Claim<'_>, session: &mut Session<'_>) -> Resul
 fn check_releases(claim: &Claim<'_>, seen: &Observed) -> Result<()> {
     let file = claim.file;
 
-    for Release { namespace, service, name, id, address } in release::all(seen, &file.service)? {
-        let is_in_our_place = namespace == *file.installation.namespace && service == *file.service;
+    for release in release::all(seen, &file.service)? {
+        let is_in_our_place = release.is_in_place_of(file);
+        let Release { namespace, service, name, id, address } = release;
         if !is_in_our_place && claim.may_share {
             continue;
         }
@@ -69,9 +70,11 @@ fn check_releases(claim: &Claim<'_>, seen: &Observed) -> Result<()> {
             refuse!("this cluster has the release {namespace}/{service} of the installation {name}. {REMEDY}");
         }
 
-        let has_our_id = [&file.installation.id, &file.installation.replaces].contains(&&id);
-        let is_ours =
-            if id.is_empty() { claim.is_move || release::is_same_address(&address, claim.address) } else { has_our_id };
+        let is_ours = if id.is_empty() {
+            claim.is_move || release::is_same_address(&address, claim.address)
+        } else {
+            file.installation.has_id(&id)
+        };
         if !is_ours {
             refuse!(
                 "this cluster already has a release, which uses {}. Check --context and VAULT_ADDR. Only to move the cluster to \

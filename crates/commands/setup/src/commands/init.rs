@@ -12,7 +12,7 @@ use crate::failure::{Failure, Result, refuse};
 use crate::file::{Application, Draft, File, Installation, PRODUCT, STATIC_MOUNT, write};
 use crate::flags::Init;
 use crate::observed::{Observed, text};
-use crate::plan::{Action, Content, Plan, Stage};
+use crate::plan::{Action, Plan, Stage};
 use crate::proofs::{self, Trust};
 use crate::release;
 use crate::report::Report;
@@ -324,13 +324,12 @@ impl<'a> Start<'a> {
 
     /// The cluster's own role_ids show that it uses another Vault, also if it has no release at the moment.
     fn check_role_ids(&self, plan: &Plan) -> Result<()> {
-        let publishes =
-            plan.steps().filter(|step| matches!(step.action, Action::Publish { content: Content::RoleIds(_), .. }));
-        let replaced = publishes.flat_map(|step| &step.details).find_map(|detail| detail.strip_prefix("replace "));
-
         let wishes = &self.flags.wishes;
-        if let Some(approle) = replaced.filter(|_| self.kind != Kind::Repetition && !wishes.is_move && !wishes.rebuilt)
-        {
+        if self.kind == Kind::Repetition || wishes.is_move || wishes.rebuilt {
+            return Ok(());
+        }
+
+        if let Some(approle) = plan.replaced_role_ids.first() {
             refuse!(
                 "the cluster has a role_id for {approle} that is not from this Vault. Check VAULT_ADDR and --context. Only to move \
                  the cluster to this Vault, pass --move."
@@ -363,7 +362,7 @@ fn first_file(
     let kind = match installation.id.as_str() {
         "" if exists => Kind::Adoption,
         "" => Kind::New,
-        id if [approle_id, jwt_id].contains(&Some(id)) => Kind::Repetition,
+        _ if is_proven => Kind::Repetition,
         _ if !flags.wishes.is_move => {
             refuse!(
                 "this is not the Vault of {path}: no mount has its id. Check VAULT_ADDR and VAULT_NAMESPACE. A move to another Vault needs --move."

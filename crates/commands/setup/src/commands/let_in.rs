@@ -11,6 +11,7 @@ use crate::observed::{Observed, text};
 use crate::plan::{Action, Content, Plan, Stage};
 use crate::report::Report;
 use crate::session::Session;
+use crate::wanted::service_accounts::subject;
 use crate::wanted::{OBJECTS, Planner};
 
 const NEW_LOGIN: Stage = TOKENS + 1;
@@ -90,14 +91,14 @@ fn locked_account(file: &File, seen: &Observed, namespace: &str, account: &str) 
         jwt.path
     );
 
-    Ok(disabled(seen, &jwt, &lock_out::subject(namespace, account))?.map(|_| note))
+    Ok(disabled(seen, &jwt, &subject(namespace, account))?.map(|_| note))
 }
 
 fn service_account(seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<Plan> {
     let name = format!("{namespace}/{account}");
     if auth.kind != "kubernetes" {
         let Some(alias) =
-            disabled(seen, auth, &lock_out::subject(namespace, account))?.and_then(|entity| alias_path(entity, auth))
+            disabled(seen, auth, &subject(namespace, account))?.and_then(|entity| alias_path(entity, auth))
         else {
             return Ok(Plan::default());
         };

@@ -12,7 +12,7 @@ use crate::observed::{Observed, strings, text};
 use crate::plan::{Action, Logins, Plan, Stage};
 use crate::report::Report;
 use crate::session::Session;
-use crate::wanted::service_accounts::NAMESPACE_CLAIM;
+use crate::wanted::service_accounts::{ACCOUNT_CLAIM, NAMESPACE_CLAIM, subject};
 use crate::wanted::teams;
 use crate::{objects, proofs};
 
@@ -256,10 +256,6 @@ pub(super) fn uid_of<'a>(seen: &'a Observed, namespace: &str, account: &str) -> 
     Ok(found.map(|found| text(&found["metadata"]["uid"])))
 }
 
-pub(super) fn subject(namespace: &str, account: &str) -> String {
-    format!("system:serviceaccount:{namespace}:{account}")
-}
-
 /// The alias that a lock-out creates has no metadata.
 fn has_logged_in(seen: &Observed, auth: &Auth<'_>, namespace: &str, account: &str) -> Result<bool> {
     let aliases =
@@ -292,7 +288,7 @@ fn shared_approle(file: &File, seen: &Observed, namespace: &str) -> Result<Optio
         None => (namespace, format!("{namespace}.{}", teams::APPLICATION)),
     };
 
-    let is_listed = file.installation.team_of(namespace).is_some_and(|(_, team)| team.login == Login::Approle);
+    let is_listed = file.installation.teams.get(team).is_some_and(|team| team.login == Login::Approle);
     let is_in_vault = file.has_approle_mount() && seen.vault(&file.approle_path(&teams::previews(team)))?.is_some();
     Ok((is_listed || is_in_vault).then_some(shared))
 }
@@ -338,7 +334,7 @@ fn may_accept(role: &Value, namespace: &str, account: &str) -> bool {
         && ["", &subject].contains(&text(&role["bound_subject"]))
         && matches("sub", &subject)
         && matches(NAMESPACE_CLAIM, namespace)
-        && matches("/kubernetes.io/serviceaccount/name", account)
+        && matches(ACCOUNT_CLAIM, account)
 }
 
 fn no_login(file: &File, name: &str) -> Failure {

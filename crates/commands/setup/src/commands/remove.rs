@@ -109,18 +109,31 @@ fn remove_approle(file: &File, seen: &Observed, approle: &str, lock_out: &mut Lo
         refuse!("installation.unmanaged lists {path}. Delete that line first.");
     }
 
-    if seen.policy(&name)?.is_some() {
-        if role.is_some_and(|role| has_policy(role, &name)) && file.manages(&policy::path(&name)) {
-            lock_out.plan.delete(PERMISSIONS, policy::path(&name));
-        } else {
-            lock_out
-                .plan
-                .notes
-                .push(format!("The policy {name} stays, because it is unmanaged or may belong to others."));
-        }
-    }
+    delete_own_policy(file, seen, &name, &path, PERMISSIONS, &mut lock_out.plan)?;
     if role.is_some() {
         lock_out.plan.delete(APPROLES, path);
+    }
+    Ok(())
+}
+
+/// Others may have a policy with such a name, so only the role at `role_path` shows that it is ours.
+pub(super) fn delete_own_policy(
+    file: &File,
+    seen: &Observed,
+    name: &str,
+    role_path: &str,
+    stage: Stage,
+    plan: &mut Plan,
+) -> Result<()> {
+    let path = policy::path(name);
+    let is_ours = seen.vault(role_path)?.is_some_and(|role| has_policy(role, name)) && file.manages(&path);
+
+    match seen.policy(name)? {
+        Some(_) if is_ours => plan.delete(stage, path),
+        Some(_) => {
+            plan.notes.push(format!("The policy {name} stays, because it is unmanaged or may belong to others."))
+        }
+        None => {}
     }
     Ok(())
 }

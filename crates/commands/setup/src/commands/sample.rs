@@ -28,7 +28,7 @@ pub(super) fn add(planner: &mut Planner<'_>) -> Result<()> {
     }
 
     let before = planner.plan.overwritten.len();
-    planner.approle_with(NAME, NAME, &policy::rule(SAMPLE_SECRET, &["read"]))?;
+    planner.approle(NAME, NAME, &policy::rule(SAMPLE_SECRET, &["read"]))?;
     if let Some(path) = planner.plan.overwritten.get(before) {
         refuse!("{path} is not that of the sample application. Leave out --sample.");
     }

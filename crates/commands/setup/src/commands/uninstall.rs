@@ -2,16 +2,17 @@
 
 use serde_json::{Map, Value, json};
 
+use super::remove::delete_own_policy;
 use crate::failure::{Result, refuse};
 use crate::file::{File, PRODUCT};
 use crate::flags::Common;
 use crate::names::split_application;
 use crate::objects::{self, ADMISSION, name_of, namespace_of};
-use crate::observed::{Observed, has_policy};
+use crate::observed::Observed;
 use crate::plan::{Action, Plan, Stage};
+use crate::release;
 use crate::session::Session;
 use crate::wanted::{DESCRIPTION, WATCHER_ROLE, service_accounts, teams};
-use crate::{policy, release};
 
 const CLUSTER: Stage = 0;
 const POLICIES: Stage = 1;
@@ -87,7 +88,7 @@ fn check_release_is_gone(file: &File, seen: &Observed) -> Result<()> {
     ] {
         left.extend(seen.cluster(&path)?.map(|object| name_of(object).to_owned()));
     }
-    let releases = release::all(seen, service)?.into_iter().filter(|release| release.name == file.name());
+    let releases = release::of_installation(seen, file.name(), service)?.into_iter();
     left.extend(releases.map(|release| format!("{}/{}", release.namespace, release.service)));
 
     if !left.is_empty() {
@@ -180,7 +181,6 @@ fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
         refuse!("Vault still has the team {team}, whose removal needs the installation. Remove each team first.");
     }
 
-    // Others may have a policy with such a name, so only the role shows that it is ours.
     let own = [
         ("controller", PRODUCT),
         ("watcher", WATCHER_ROLE),
@@ -193,16 +193,7 @@ fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
     for (policy, role) in
         own.into_iter().chain(approles.map(|approle| (file.policy_name(approle), file.approle_path(approle))))
     {
-        let path = policy::path(&policy);
-        let is_ours = seen.vault(&role)?.is_some_and(|role| has_policy(role, &policy)) && file.manages(&path);
-
-        match seen.policy(&policy)? {
-            Some(_) if is_ours => plan.delete(POLICIES, path),
-            Some(_) => {
-                plan.notes.push(format!("The policy {policy} stays, because it is unmanaged or may belong to others."));
-            }
-            None => {}
-        }
+        delete_own_policy(file, seen, &policy, &role, POLICIES, plan)?;
     }
 
     match seen.secrets_mount(&format!("{name}-pki"))? {

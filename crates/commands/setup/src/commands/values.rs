@@ -56,8 +56,7 @@ pub(super) fn draft(
         sections.push(yaml(&json!({"vault": {"pkiMount": pki}})));
     }
     if !is_complete {
-        let has_release =
-            exists && release::all(seen, &controller.service)?.iter().any(|release| *release.name == *flags.name);
+        let has_release = exists && !release::of_installation(seen, &flags.name, &controller.service)?.is_empty();
         if has_release && flags.has_jwt_mount() {
             notes.push(
                 "This cluster has a release that Helm does not know. Add its values to the file, or they are lost."

@@ -109,9 +109,9 @@ impl Installation {
         self.applications.get(namespace).and_then(Option::as_ref).is_some_and(|names| names.contains_key(name))
     }
 
-    /// Returns the team that has this namespace for its production or for a preview.
-    pub(crate) fn team_of(&self, namespace: &str) -> Option<(&TeamName, &Team)> {
-        self.teams.get_key_value(namespace.split("--").next()?)
+    /// After a move, the release has the old id until Helm runs.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        id == self.id || id == self.replaces
     }
 }
 

@@ -53,7 +53,8 @@ impl Planner<'_> {
         let file = self.file;
         let mut by_namespace: BTreeMap<&str, Vec<String>> = BTreeMap::new();
 
-        for ((namespace, name), application) in listed(file) {
+        let listed = listed(file);
+        for (&(namespace, name), application) in &listed {
             if only.is_some_and(|only| only != namespace) {
                 continue;
             }
@@ -67,8 +68,8 @@ impl Planner<'_> {
                 );
             }
 
-            self.approle(&approle, &self.rules(namespace, name, &application)?)?;
-            self.note_missing_mounts(&approle, &application)?;
+            self.approle(&approle, &file.policy_name(&approle), &self.rules(namespace, name, application)?)?;
+            self.note_missing_mounts(&approle, application)?;
             by_namespace.entry(namespace).or_default().push(approle);
         }
 
@@ -79,15 +80,11 @@ impl Planner<'_> {
             self.role_ids(namespace, &approles)?;
         }
 
-        self.note_unlisted(only);
+        self.note_unlisted(&listed, only);
         Ok(())
     }
 
-    pub(crate) fn approle(&mut self, approle: &str, rules: &str) -> Result<()> {
-        self.approle_with(approle, &self.file.policy_name(approle), rules)
-    }
-
-    pub(crate) fn approle_with(&mut self, approle: &str, policy: &str, rules: &str) -> Result<()> {
+    pub(crate) fn approle(&mut self, approle: &str, policy: &str, rules: &str) -> Result<()> {
         let path = self.file.approle_path(approle);
         let old = self.seen.vault(&path)?;
 
@@ -170,6 +167,7 @@ impl Planner<'_> {
 
         let mut wanted = BTreeMap::new();
         let mut details = Vec::new();
+        let mut replaced = Vec::new();
         for approle in approles {
             let path = self.file.approle_path(approle);
             let role_id = if self.seen.vault(&path)?.is_some() { self.seen.role_id(&path)? } else { None };
@@ -188,6 +186,7 @@ impl Planner<'_> {
             if role_id.is_none() || old != role_id {
                 details.push(format!("{} {approle}", if old.is_some() { "replace" } else { "add" }));
                 wanted.insert(approle.clone(), path);
+                replaced.extend(old.map(|_| approle.clone()));
             }
         }
         if wanted.is_empty() {
@@ -213,6 +212,7 @@ impl Planner<'_> {
             is_in_new_namespace,
         };
         self.plan.add_with_details(OBJECTS, what, details, action);
+        self.plan.replaced_role_ids.append(&mut replaced);
         Ok(())
     }
 
@@ -255,7 +255,7 @@ impl Planner<'_> {
     }
 
     /// An old checkout must not remove a colleague's application, so this only reports it.
-    fn note_unlisted(&mut self, only: Option<&str>) {
+    fn note_unlisted(&mut self, listed: &BTreeMap<(&str, &str), Application>, only: Option<&str>) {
         let file = self.file;
         if !file.has_approle_mount() {
             return;
@@ -267,7 +267,6 @@ impl Planner<'_> {
             return;
         };
 
-        let listed = listed(file);
         let is_unlisted = |approle: &&str| {
             split_application(approle).is_some_and(|(namespace, name)| {
                 only.is_none_or(|only| only == &*namespace) && !listed.contains_key(&(&*namespace, &*name))

@@ -206,7 +206,7 @@ fn login(file: &File, account: &str, policy: &str) -> serde_json::Value {
     json!({
         "role_type": "jwt",
         "user_claim": "sub",
-        "bound_subject": format!("system:serviceaccount:{}:{account}", file.installation.namespace),
+        "bound_subject": super::service_accounts::subject(&file.installation.namespace, account),
         "bound_audiences": [AUDIENCE],
         "token_policies": [policy],
         "token_ttl": LOGIN_SECONDS,

@@ -10,13 +10,14 @@ pub(crate) mod record;
 pub(crate) mod service_accounts;
 pub(crate) mod teams;
 
+use references::mount::Engine;
 use serde_json::{Value, json};
 
 pub(crate) use self::certificates::INSTALL_THE_CHART;
 pub(crate) use self::controller::{STATIC_PKI_POLICY, TOKEN_ROLE, WATCHER_ROLE, approle_mount};
 use crate::failure::{Result, refuse};
 use crate::file::File;
-use crate::observed::{Observed, has_policy, text};
+use crate::observed::{Observed, has_policy, strings, text};
 use crate::plan::{Action, Plan, Stage};
 use crate::{policy, proofs};
 
@@ -74,9 +75,7 @@ impl<'a> Planner<'a> {
 
     /// An existing policy is ours only if the role at `role_path` has it.
     fn policy(&mut self, name: &str, rules: &str, role_path: &str) -> Result<()> {
-        let has_it = |role: &Value| {
-            has_policy(role, name) || role["allowed_policies"].to_string().contains(&format!("\"{name}\""))
-        };
+        let has_it = |role: &Value| has_policy(role, name) || strings(&role["allowed_policies"]).contains(&name);
         let is_ours = self.seen.vault(role_path)?.is_some_and(has_it);
 
         self.policy_if(is_ours, name, rules)
@@ -197,11 +196,15 @@ impl<'a> Planner<'a> {
 }
 
 pub(crate) fn is_kv(mount: &Value) -> bool {
-    ["kv", "generic"].contains(&text(&mount["type"]))
+    matches!(engine(mount), Engine::Kv1 | Engine::Kv2)
 }
 
 fn is_kv2(mount: &Value) -> bool {
-    is_kv(mount) && mount["options"]["version"] == "2"
+    engine(mount) == Engine::Kv2
+}
+
+fn engine(mount: &Value) -> Engine {
+    Engine::of(text(&mount["type"]), mount["options"]["version"].as_str())
 }
 
 /// Vault sorts some lists, and Terraform writes the value of a claim as a list.

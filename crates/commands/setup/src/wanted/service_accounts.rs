@@ -9,8 +9,12 @@ use crate::policy;
 
 pub(crate) const ROLE: &str = "applications";
 pub(crate) const NAMESPACE_CLAIM: &str = "/kubernetes.io/namespace";
-const ACCOUNT_CLAIM: &str = "/kubernetes.io/serviceaccount/name";
+pub(crate) const ACCOUNT_CLAIM: &str = "/kubernetes.io/serviceaccount/name";
 const AUDIENCE: &str = "kubernetes-vault-applications";
+
+pub(crate) fn subject(namespace: &str, account: &str) -> String {
+    format!("system:serviceaccount:{namespace}:{account}")
+}
 
 /// All roles of a mount share one alias for each service account, and each login replaces the alias's metadata. So a role
 /// without these mappings takes the namespace and the account out of the policy of that account's other tokens.

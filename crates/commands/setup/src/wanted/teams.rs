@@ -120,7 +120,7 @@ impl Planner<'_> {
         let policy = file.policy_name(&previews);
         let rules = policy::rule(&format!("{}/data/{previews}/*", file.installation.store), &["read"]);
         if team.login == Login::Approle {
-            return self.approle_with(&previews, &policy, &rules);
+            return self.approle(&previews, &policy, &rules);
         }
 
         // The role `applications` serves the team's production.
