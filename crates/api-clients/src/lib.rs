@@ -9,7 +9,7 @@
 //! | `document.rs`, `*/any_request.rs` | any other request, for the set-up |
 //! | `request.rs`, `rate_limit.rs` | the limits and retries of each request |
 //!
-//! Must never happen: a request to Vault for a value, or the token at an address that the user has not named.
+//! Must never happen: a request to Vault for an application's secret, or the token at an address that the user has not named.
 
 pub mod clock;
 pub mod cluster;

@@ -241,7 +241,7 @@ pub(crate) fn address(text: &str) -> Result<String, &'static str> {
         .ok_or("it must be an https:// or http:// URL without a password")
 }
 
-/// Whoever can change the response can log in as each pod.
+/// Without TLS, an attacker could change the keys, and log in as each pod.
 fn jwks_url(text: &str) -> Result<String, &'static str> {
     let port = text.strip_prefix("http://127.0.0.1:").and_then(|rest| rest.split('/').next());
     let is_safe = text.starts_with("https://") || port.is_some_and(|port| port.parse::<u16>().is_ok());

@@ -50,7 +50,8 @@ pub(crate) fn grant(rule: &str) -> Option<(&str, String)> {
 
 /// Returns a line for each rule that goes or comes.
 pub(crate) fn differences(old: &str, new: &str) -> Vec<String> {
-    let (old, new) = (rules(old), rules(new));
+    let old = rules(old);
+    let new = rules(new);
     let line = |sign: char, rule: &String| match grant(rule) {
         Some((path, capabilities)) => format!("{sign} {capabilities} {path}"),
         None => format!("{sign} {}", rule.replacen("path\"", "path \"", 1)),

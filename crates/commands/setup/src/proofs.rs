@@ -45,7 +45,8 @@ pub(crate) fn trial_mount(file: &File) -> String {
 
 /// A mount keeps its accessor, also in a snapshot, and a new mount of the same name gets another one.
 pub(crate) fn vault(file: &File, seen: &Observed) -> Result<()> {
-    let (mount, id) = (file.id_mount(), &file.installation.id);
+    let mount = file.id_mount();
+    let id = &file.installation.id;
     let found = match seen.auth_mount(&mount)?.map(|mount| text(&mount["accessor"])) {
         Some(accessor) if accessor == id => return Ok(()),
         Some(accessor) => format!("auth/{mount} has the accessor {accessor}, and not {id}"),
@@ -126,7 +127,7 @@ pub(crate) async fn request_token(servers: &Servers, namespace: &str) -> Result<
         Answer::Found(response) => Ok(json!({"jwt": response["status"]["token"]}).into()),
         Answer::Absent => Err(format!("it has no service account {DEFAULT} in a namespace {namespace}.")),
         Answer::Denied(cause) | Answer::Rejected(cause) => Err(format!(
-            "{cause}. The proof needs that permission. If you have rights in one namespace, `apply` takes -n."
+            "{cause}. The proof needs that permission. If you have permissions in only one namespace, `apply` takes -n."
         )),
     })
 }

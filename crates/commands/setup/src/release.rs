@@ -37,8 +37,8 @@ impl Release {
     }
 }
 
-/// After a move, two Vaults trust the same cluster, and only the release says which one is in use. A user with rights in
-/// another namespace cannot see that.
+/// After a move, two Vaults trust the same cluster, and only the release says which one is in use. A user with
+/// permissions only in another namespace cannot see that.
 pub(crate) fn check_id(file: &File, seen: &Observed) -> Result<()> {
     let found =
         seen.items(&format!("{}/configmaps?labelSelector={LABEL}", objects::namespace(&file.installation.namespace)));

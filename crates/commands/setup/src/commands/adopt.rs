@@ -176,7 +176,8 @@ fn add_teams(file: &mut File, seen: &Observed) -> Result<()> {
 
 fn add_applications(file: &mut File, seen: &Observed) -> Result<()> {
     let store = file.installation.store.to_string();
-    let (mut in_store, mut elsewhere) = (0, None);
+    let mut in_store = 0;
+    let mut elsewhere = None;
 
     for approle in seen.list(&format!("auth/{}/role", file.name()))? {
         let Some((namespace, name)) = split_application(approle) else { continue };

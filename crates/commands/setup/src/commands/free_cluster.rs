@@ -29,8 +29,8 @@ pub(super) async fn check(claim: &Claim<'_>, session: &mut Session<'_>) -> Resul
                 continue;
             }
 
-            let (namespace, service) =
-                (record::recorded(seen, name, record::NAMESPACE)?, record::recorded(seen, name, record::SERVICE)?);
+            let namespace = record::recorded(seen, name, record::NAMESPACE)?;
+            let service = record::recorded(seen, name, record::SERVICE)?;
             others.push((name.to_owned(), namespace == &*file.installation.namespace && service == &*file.service));
         }
         Ok(others)

@@ -108,7 +108,9 @@ pub(crate) async fn run(flags: &Init, namespace: Option<&str>, report: &mut Repo
 }
 
 fn outcome(file: &File) -> String {
-    let (path, namespace, service) = (&file.path, &file.installation.namespace, &file.service);
+    let path = &file.path;
+    let namespace = &file.installation.namespace;
+    let service = &file.service;
     let next = if file.has_jwt_mount() {
         format!(
             "This installs or upgrades the chart:\n\n  helm upgrade --install {service} \"$CHART\" -n {namespace} --create-namespace --wait --values {path}"
@@ -205,7 +207,8 @@ impl<'a> Start<'a> {
     }
 
     async fn check_cluster(&self, session: &mut Session<'_>) -> Result<()> {
-        let (file, wishes) = (&self.file, &self.flags.wishes);
+        let file = &self.file;
+        let wishes = &self.flags.wishes;
         if self.kind == Kind::Repetition && !wishes.rebuilt {
             return proofs::cluster(file, &session.servers, &mut session.seen, proofs::DEFAULT).await;
         }

@@ -77,7 +77,8 @@ fn approle(file: &File, seen: &Observed, auth: &Auth<'_>, name: &str) -> Result<
     };
     plan.notes.extend(locked_account(file, seen, &namespace, &account)?);
 
-    let (namespace, config_map) = (namespace.to_string(), file.role_id_config_map.to_string());
+    let namespace = namespace.to_string();
+    let config_map = file.role_id_config_map.to_string();
     let what = format!("write that role_id into the ConfigMap {namespace}/{config_map}");
     let content = Content::RoleIds([(name.to_owned(), approle_path)].into());
     plan.add(OBJECTS, what, Action::Publish { namespace, name: config_map, content, is_in_new_namespace: false });

@@ -103,7 +103,8 @@ fn remove_approle(file: &File, seen: &Observed, approle: &str, lock_out: &mut Lo
     let Some(auth) = lock_out::auth_at(seen, file.name())? else { return Ok(()) };
     lock_out.approle(seen, &auth, approle)?;
 
-    let (path, name) = (file.approle_path(approle), file.policy_name(approle));
+    let path = file.approle_path(approle);
+    let name = file.policy_name(approle);
     let role = seen.vault(&path)?;
     if !file.manages(&path) && role.is_some() {
         refuse!("installation.unmanaged lists {path}. Delete that line first.");
@@ -162,7 +163,8 @@ fn team(file: &File, seen: &Observed, team: &str) -> Result<Plan> {
     let take_rules = Action::update(policy::path(&developers), json!({"policy": marker}));
     lock_out.plan.add(ENTITIES, format!("take all rules from the policy {developers}"), take_rules);
 
-    let (previews, own) = (teams::previews(team), format!("{team}.{}", teams::APPLICATION));
+    let previews = teams::previews(team);
+    let own = format!("{team}.{}", teams::APPLICATION);
     for approle in seen.list(&format!("auth/{}/role", file.name()))? {
         let namespace =
             approle.split_once('.').map(|(namespace, _)| namespace).filter(|namespace| is_of_team(namespace));
@@ -221,7 +223,8 @@ fn remove_previews_role(
     }
     lock_out.logins.push(Logins { mount: file.jwt_mount(), metadata, checked_roles: None });
 
-    let (path, name) = (file.jwt_role_path(&previews), file.policy_name(&previews));
+    let path = file.jwt_role_path(&previews);
+    let name = file.policy_name(&previews);
     let Some(role) = seen.vault(&path)? else { return Ok(()) };
     if has_policy(role, &name) && seen.policy(&name)?.is_some() {
         lock_out.plan.delete(ENTITIES, policy::path(&name));

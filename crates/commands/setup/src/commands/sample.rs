@@ -34,7 +34,8 @@ pub(super) fn add(planner: &mut Planner<'_>) -> Result<()> {
     }
 
     if seen.cluster(&objects::secret(NAMESPACE, NAME))?.is_none() {
-        let (namespace, name) = (NAMESPACE.to_owned(), NAME.to_owned());
+        let namespace = NAMESPACE.to_owned();
+        let name = NAME.to_owned();
         let action = Action::Publish { namespace, name, content: Content::SampleRoleId, is_in_new_namespace: false };
         planner.plan.add(OBJECTS, format!("create the Secret {NAMESPACE}/{NAME}, with its role_id"), action);
     }

@@ -91,8 +91,8 @@ pub(super) fn plan(file: &File, seen: &Observed, flags: &Keys, is_new_cluster: b
         }
         None if !old_url.is_empty() && !flags.copy_keys => {}
         None => {
-            let (mut new, mut current) =
-                (published_keys(seen, flags.copy_keys || !is_new_cluster)?, keys::of_config(old));
+            let mut new = published_keys(seen, flags.copy_keys || !is_new_cluster)?;
+            let mut current = keys::of_config(old);
             config["jwt_validation_pubkeys"] = json!(new);
 
             new.sort();

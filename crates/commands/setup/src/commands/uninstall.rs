@@ -49,7 +49,8 @@ pub(super) async fn run(file: &File, common: &Common, session: &mut Session<'_>)
 }
 
 fn in_cluster(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
-    let (namespace, service) = (&*file.installation.namespace, &*file.service);
+    let namespace = &*file.installation.namespace;
+    let service = &*file.service;
     check_release_is_gone(file, seen)?;
 
     for kind in ["validatingadmissionpolicybindings", "validatingadmissionpolicies"] {
@@ -76,7 +77,8 @@ fn in_cluster(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
 
 /// A release that is still there would lose its login.
 fn check_release_is_gone(file: &File, seen: &Observed) -> Result<()> {
-    let (namespace, service) = (&*file.installation.namespace, &*file.service);
+    let namespace = &*file.installation.namespace;
+    let service = &*file.service;
     let apps = format!("/apis/apps/v1/namespaces/{namespace}");
 
     let mut left = Vec::new();
@@ -98,7 +100,8 @@ fn check_release_is_gone(file: &File, seen: &Observed) -> Result<()> {
 }
 
 fn delete_config_map(config_map: &Value, plan: &mut Plan) {
-    let (namespace, name) = (namespace_of(config_map), name_of(config_map));
+    let namespace = namespace_of(config_map);
+    let name = name_of(config_map);
 
     plan.add(
         CLUSTER,
@@ -122,7 +125,8 @@ fn role_ids(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
             }
         }
 
-        let (namespace, name) = (namespace_of(config_map), name_of(config_map));
+        let namespace = namespace_of(config_map);
+        let name = name_of(config_map);
         if ours.len() == data.len() && config_map["binaryData"].is_null() {
             delete_config_map(config_map, plan);
         } else if !ours.is_empty() {
@@ -134,7 +138,8 @@ fn role_ids(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
 }
 
 fn controller_namespace(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
-    let (namespace, service) = (&*file.installation.namespace, &*file.service);
+    let namespace = &*file.installation.namespace;
+    let service = &*file.service;
     let path = objects::namespace(namespace);
     if !seen.cluster(&path)?.is_some_and(objects::is_active) {
         return Ok(());
@@ -169,7 +174,8 @@ fn controller_namespace(file: &File, seen: &Observed, plan: &mut Plan) -> Result
 }
 
 fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
-    let (name, jwt_mount) = (file.name(), file.jwt_mount());
+    let name = file.name();
+    let jwt_mount = file.jwt_mount();
     if !file.has_jwt_mount() {
         plan.notes.push(format!(
             "Vault stays as it is, because others may use auth/{name}. See docs/other-installations.md, \"Uninstall\"."

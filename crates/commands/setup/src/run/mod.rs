@@ -22,7 +22,7 @@ use crate::servers::{Answer, REQUESTS_AT_ONCE, Servers};
 pub(crate) const SAMPLE_SECRET: &str = "secret/data/sample";
 pub(crate) const SAMPLE_MESSAGE: &str = "hello from Vault";
 
-/// A new KV store refuses requests while it prepares its storage.
+/// A new KV store refuses requests while it prepares its storage. Vault's messages call that an upgrade.
 const NEW_STORE_TRIES: u32 = 50;
 const NEW_STORE_WAIT: std::time::Duration = std::time::Duration::from_millis(100);
 
@@ -114,7 +114,9 @@ impl Run<'_> {
 
         for _ in 0..NEW_STORE_TRIES {
             match self.write(SAMPLE_SECRET, &body).await {
-                Err(failure) if failure.message.contains("pgrad") => tokio::time::sleep(NEW_STORE_WAIT).await,
+                Err(failure) if failure.message.to_lowercase().contains("upgrad") => {
+                    tokio::time::sleep(NEW_STORE_WAIT).await
+                }
                 result => return result,
             }
         }

@@ -36,7 +36,8 @@ impl Run<'_> {
                 let ca = read(&format!("{pki}/cert/ca")).await?;
                 let issued = self.servers.in_vault(Method::POST, &format!("{pki}/issue/prometheus"), &request).await?;
 
-                let (issued, ca) = (&issued["data"], &ca["data"]["certificate"]);
+                let issued = &issued["data"];
+                let ca = &ca["data"]["certificate"];
                 json!({"stringData": {"ca.crt": ca, "tls.crt": issued["certificate"], "tls.key": issued["private_key"]}})
             }
             Content::ControllerToken { address } => {

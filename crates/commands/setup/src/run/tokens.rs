@@ -25,6 +25,9 @@ pub(super) const LOOKUP: &str = "auth/token/lookup-accessor";
 pub(super) const REVOKE: &str = "auth/token/revoke-accessor";
 pub(super) const ALIASES: &str = "identity/entity-alias";
 
+/// So many failures mean that Vault is down, or that the token has ended.
+const FAILURES_MAX: usize = 32;
+
 impl Run<'_> {
     pub(super) async fn disable(&self, accessor: &str, alias: &str, entity: Option<&str>) -> Result<()> {
         let lookup = json!({"alias_mount_accessor": accessor, "alias_name": alias});
@@ -101,7 +104,7 @@ impl Run<'_> {
         self.for_each_key(&format!("{approle_path}/secret-id"), "secret_ids", destroy).await
     }
 
-    /// One refusal does not spare the rest. Only a Vault that does not answer ends the work.
+    /// The work goes on after a failure, so that one bad token does not protect the others.
     async fn for_each_key(
         &self,
         directory: &str,
@@ -120,7 +123,7 @@ impl Run<'_> {
         let mut failures = Vec::new();
         while let Some(result) = results.next().await {
             failures.extend(result.err());
-            if failures.len() >= REQUESTS_AT_ONCE {
+            if failures.len() >= FAILURES_MAX {
                 break;
             }
             progress.step();

@@ -1,7 +1,7 @@
 //! The least policy with which a token can run each command for one installation.
 //!
 //! Vault uses only the most specific pattern of a token's policies. So each rule has all that can be done at its path, or it
-//! would take rights from an administrator who also has a wider rule. For the same reason, no rule names a mount of others.
+//! would take permissions from an administrator who also has a wider rule. For the same reason, no rule names a mount of others.
 
 use serde_json::json;
 
@@ -71,7 +71,8 @@ pub(crate) fn rules(file: &File) -> String {
 impl Planner<'_> {
     /// People's logins have this policy, so an existing one is never changed.
     pub(crate) fn administrator(&mut self) -> Result<()> {
-        let (name, rules) = (name(self.file), rules(self.file));
+        let name = name(self.file);
+        let rules = rules(self.file);
 
         match self.seen.policy(&name)? {
             None => {

@@ -39,7 +39,8 @@ pub(crate) fn settings(policy: &str) -> Value {
 /// Returns the KV store of version 2 that has this path, and the rest of the path.
 pub(crate) fn in_kv2<'a>(file: &File, seen: &Observed, path: &'a str) -> Result<Option<(&'a str, &'a str)>> {
     for (at, _) in path.match_indices('/') {
-        let (mount, rest) = (&path[..at], &path[at + 1..]);
+        let mount = &path[..at];
+        let rest = &path[at + 1..];
         // `init` creates a missing store.
         if seen.secrets_mount(mount)?.map_or(mount == &*file.installation.store, is_kv2) {
             return Ok(Some((mount, rest)));
@@ -216,7 +217,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The tokens of an AppRole that somebody has deleted would get the new policy with the same name.
+    /// The tokens of an AppRole that was deleted by hand would get the new policy with the same name.
     fn stop_old_tokens(&mut self, approle: &str, role_id: &str) -> Result<()> {
         let Some(mount) = self.seen.auth_mount(self.file.name())? else { return Ok(()) };
         let accessor = text(&mount["accessor"]);

@@ -24,7 +24,8 @@ impl Planner<'_> {
         let ca = self.ca(&pki)?;
 
         // Each purpose has its own role, so that a certificate cannot be used for another one.
-        let (namespace, service) = (&self.file.installation.namespace, &self.file.service);
+        let namespace = &self.file.installation.namespace;
+        let service = &self.file.service;
         let metrics = json!({
             "allow_bare_domains": true, "allow_glob_domains": true, "allow_localhost": false, "client_flag": false,
             "allowed_domains": [service, format!("{service}-*")], "max_ttl": 24 * HOUR,
@@ -97,7 +98,8 @@ impl Planner<'_> {
 
     fn prometheus_certificate(&mut self, pki: String, ca: &str) -> Result<()> {
         let file = self.file;
-        let (namespace, name) = (file.installation.namespace.to_string(), format!("{}-scraper", file.service));
+        let namespace = file.installation.namespace.to_string();
+        let name = format!("{}-scraper", file.service);
         let own_path = format!("secrets/{name}");
         if file.text("/serviceMonitor/tlsSecret") != name
             || file.is_on("/serviceMonitor/certManager/enabled")

@@ -85,7 +85,8 @@ impl Planner<'_> {
             _ => {}
         }
 
-        let (policy, role) = (format!("{name}-controller"), file.jwt_role_path(PRODUCT));
+        let policy = format!("{name}-controller");
+        let role = file.jwt_role_path(PRODUCT);
         self.policy(&policy, &(secret_id_rules(file, "+") + &certificate_rules(&pki)), &role)?;
         self.role(&role, &login(file, &file.account, &policy))
     }
@@ -111,7 +112,7 @@ impl Planner<'_> {
         let rules = String::from_iter(approles.iter().map(|approle| secret_id_rules(file, approle)));
         self.policy(PRODUCT, &(rules + &policy::rule(TOKEN_ROLE, &["read"])), TOKEN_ROLE)?;
         if let Some(pki) = file.pki_mount() {
-            // The token role names this policy before it exists, so its absence is nobody's decision.
+            // The token role names this policy before it exists, so a missing one was not deleted on purpose.
             let is_ours = self.seen.policy(STATIC_PKI_POLICY)?.is_some();
             self.policy_if(is_ours, STATIC_PKI_POLICY, &certificate_rules(&pki))?;
         }
@@ -193,7 +194,8 @@ impl Planner<'_> {
             }
         }
 
-        let (name, role) = (format!("{}-watcher", file.name()), file.jwt_role_path(WATCHER_ROLE));
+        let name = format!("{}-watcher", file.name());
+        let role = file.jwt_role_path(WATCHER_ROLE);
         self.policy(&name, &String::from_iter(paths.iter().map(|path| policy::rule(path, &["read"]))), &role)?;
 
         let mut settings = login(file, &format!("{}-watcher", file.service), &name);

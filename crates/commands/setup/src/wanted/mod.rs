@@ -99,7 +99,7 @@ impl<'a> Planner<'a> {
             );
         }
 
-        // Without its policy, an existing role grants nothing. Somebody may have wanted that.
+        // Without its policy, an existing role grants nothing. An administrator may have wanted that.
         if old.is_some() || is_ours {
             self.plan.overwritten.push(path.clone());
         }
@@ -114,7 +114,8 @@ impl<'a> Planner<'a> {
             return Ok(());
         }
 
-        let (path, body) = (path.to_owned(), settings.clone());
+        let path = path.to_owned();
+        let body = settings.clone();
         let Some(old) = self.seen.vault(&path)? else {
             // PKI asks for "update" even for a new role.
             let capabilities: &[&str] = if path.starts_with("auth/") { &["create"] } else { &["update"] };

@@ -62,7 +62,8 @@ impl Planner<'_> {
         let own = format!("{}/data/{}/{}", file.installation.store, part("namespace"), part("service_account"));
         let rules = policy::rule(&own, &["read"]) + &policy::rule(&format!("{own}/*"), &["read"]);
 
-        let (name, path) = (format!("{}-applications", file.name()), file.jwt_role_path(ROLE));
+        let name = format!("{}-applications", file.name());
+        let path = file.jwt_role_path(ROLE);
         self.policy(&name, &rules, &path)?;
         self.role(&path, &role(&name))?;
 

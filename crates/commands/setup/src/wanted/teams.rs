@@ -72,7 +72,8 @@ pub(crate) fn in_vault<'a>(seen: &'a Observed, mount: &str) -> Result<BTreeSet<&
 /// A rule with + would lose against any other policy's rule for the whole store, so each endpoint has its own. The rule for
 /// `metadata/` lets people find their directory in Vault's UI.
 fn developers_rules(file: &File, team: &str) -> String {
-    let (store, previews) = (&file.installation.store, previews(team));
+    let store = &file.installation.store;
+    let previews = previews(team);
     let mut rules = String::new();
 
     for endpoint in ["data", "metadata", "subkeys", "delete", "undelete", "destroy"] {
@@ -108,8 +109,10 @@ impl Planner<'_> {
 
     fn team_in_vault(&mut self, name: &str, team: &Team) -> Result<()> {
         let file = self.file;
-        let (developers, previews) = (developers_policy(file, name), previews(name));
-        let (approle, jwt_role) = (file.approle_path(&previews), file.jwt_role_path(&previews));
+        let developers = developers_policy(file, name);
+        let previews = previews(name);
+        let approle = file.approle_path(&previews);
+        let jwt_role = file.jwt_role_path(&previews);
 
         let has_role = self.seen.vault(&approle)?.is_some() || self.seen.vault(&jwt_role)?.is_some();
         if !team.take_over && !self.is_adopting {
@@ -133,7 +136,8 @@ impl Planner<'_> {
 
     /// Refuses a team that would get something that belongs to others.
     fn check_name_is_free(&self, team: &str, is_team: bool) -> Result<()> {
-        let (file, seen) = (self.file, self.seen);
+        let file = self.file;
+        let seen = self.seen;
         let remedy = format!(
             "Choose another name. If that belongs to this team, set installation.teams.{team}.takeOver to true."
         );
