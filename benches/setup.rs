@@ -144,10 +144,15 @@ impl Run<'_> {
     async fn seconds_until_it_stops(&self, token: &str) -> Result<f64> {
         let begin = Instant::now();
 
-        while self.vault.call(Method::GET, "auth/token/lookup-self", Some(token), None).await.is_ok() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
+        loop {
+            match self.vault.call(Method::GET, "auth/token/lookup-self", Some(token), None).await {
+                Ok(_) => tokio::time::sleep(Duration::from_millis(5)).await,
+                Err(error) if format!("{error:#}").contains("permission denied") => {
+                    return Ok(begin.elapsed().as_secs_f64());
+                }
+                Err(error) => return Err(error),
+            }
         }
-        Ok(begin.elapsed().as_secs_f64())
     }
 
     /// The modules write nothing into the cluster, so they have less to do.

@@ -23,7 +23,7 @@ locals {
   records = {
     for path, mount in local.auth_mounts :
     trimsuffix(path, mount.type == "jwt" ? "-jwt/" : "/") => try(mount.options.kv_mount, "")...
-    if mount.description == local.description
+    if mount.description == local.description || can(mount.options.controller_namespace)
   }
   stores = { for name, records in local.records : name => try(coalesce(records...), "") }
 

@@ -136,6 +136,7 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
         "{installation}"
     );
     site.run("grep yes-really staging.yaml && ! grep 0.9.0 staging.yaml").await?;
+    site.says("k init staging --context testbed", "helm upgrade --install named ").await?;
     site.run("helm upgrade named charts/kubernetes-vault -n 2024 --values staging.yaml").await?;
     site.says("kubectl -n 2024 get statefulset broker -o jsonpath='{.spec.template.spec.serviceAccountName}'", "007")
         .await?;

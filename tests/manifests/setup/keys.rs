@@ -58,6 +58,12 @@ pub(super) async fn are_followed(other: &Testbed) -> Result<()> {
     site.run(&format!("k trust production.yaml --jwks-url {url} && ! vault auth list | grep trial")).await?;
     log_in(bed, "own.name", AUDIENCE).await?;
 
+    site.run("vault auth disable production-jwt").await?;
+    site.refuses("k trust production.yaml --rebuilt --context testbed", "run `init` with this file and --rebuilt")
+        .await?;
+    site.run(&format!("{INIT} -n default --rebuilt")).await?;
+    log_in(bed, "own.name", AUDIENCE).await?;
+
     bed.stop().await;
     Ok(())
 }

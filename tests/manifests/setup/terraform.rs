@@ -289,6 +289,10 @@ async fn stores(_: &Testbed) -> Result<()> {
     shell.one(r#"echo '{"options": {"kv_mount": ""}}' | vault write sys/auth/kubernetes-vault/tune -"#).await?;
     plan_fails(&shell, "secret/ may be the store of the installation kubernetes-vault").await?;
     shell.one(r#"echo '{"options": {"kv_mount": "secret"}}' | vault write sys/auth/kubernetes-vault/tune -"#).await?;
+    // The mount of an installation with a static token has no description.
+    shell.one("vault auth enable -options=kv_mount=trial -options=controller_namespace=default approle").await?;
+    set_inputs(&shell, &[NAME, r#"kv_mount = "trial""#]).await?;
+    plan_fails(&shell, "trial/ is the store of the installation approle").await?;
     set_inputs(&shell, &[NAME, r#"kv_mount = "cubbyhole""#]).await?;
     plan_fails(&shell, "cubbyhole/ is not a KV store").await?;
 

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testbed::Testbed;
 
-use super::helpers::{INIT, Site, token_with, write_kubeconfig};
+use super::helpers::{INIT, Site, log_in_as, token_with, write_kubeconfig};
 use crate::helpers::shell::Shell;
 
 const NARROW: &str = r#"path "sys/auth" { capabilities = ["read"] }
@@ -29,7 +29,7 @@ pub(super) async fn narrow_and_wide(_: &Testbed) -> Result<()> {
     site.run("kubernetes-vault init staging --store own --print-policy | vault policy write staging-administrator -")
         .await?;
 
-    takes_no_rights(&site, &policy).await?;
+    takes_no_permissions(&site, &policy).await?;
     in_a_pipeline(&site).await?;
 
     site.run(
@@ -55,7 +55,7 @@ pub(super) async fn narrow_and_wide(_: &Testbed) -> Result<()> {
 }
 
 /// Vault uses only the most specific pattern of a token's policies.
-async fn takes_no_rights(site: &Site, policy: &str) -> Result<()> {
+async fn takes_no_permissions(site: &Site, policy: &str) -> Result<()> {
     let vault = site.bed.vault()?;
     vault
         .write_policy(
@@ -118,7 +118,9 @@ async fn without_a_controller(site: &Site) -> Result<()> {
     )
     .await?;
     site.refuses_edit("{applications: {shop: {web: {}}}}", "need the controller").await?;
-    site.says("k lock-out production.yaml shop/web", "It is locked out.").await?;
+
+    log_in_as(&site.bed, "production-jwt", "shop/default", "applications").await?;
+    site.says("k lock-out production.yaml shop/default", "It is locked out. Revoked tokens: 1.").await?;
 
     site.run("sed -i '/^controller:/,+1d' production.yaml && k apply production.yaml && add-application production.yaml shop web").await?;
     site.says("k apply production.yaml", "Nothing to do.").await

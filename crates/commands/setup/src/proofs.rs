@@ -64,14 +64,20 @@ pub(crate) fn cluster_uid(seen: &Observed) -> Result<String> {
         .ok_or_else(|| Failure::unknown("the cluster has no namespace kube-system."))
 }
 
-/// `namespace` is one in which the user may request a token.
-pub(crate) async fn cluster(file: &File, servers: &Servers, seen: &mut Observed, namespace: &str) -> Result<()> {
-    let jwt_mount = file.jwt_mount();
-    if file.has_jwt_mount() && seen.decide(servers, |seen| Ok(seen.auth_mount(&jwt_mount)?.is_none())).await? {
+pub(crate) fn check_jwt_mount(file: &File, seen: &Observed) -> Result<()> {
+    let mount = file.jwt_mount();
+
+    if file.has_jwt_mount() && seen.auth_mount(&mount)?.is_none() {
         refuse!(
-            "Vault has lost auth/{jwt_mount}, so nothing can prove the cluster. To create it again, run `init` with this file and --rebuilt."
+            "Vault has lost auth/{mount}, so nothing can prove the cluster. To create it again, run `init` with this file and --rebuilt."
         );
     }
+    Ok(())
+}
+
+/// `namespace` is one in which the user may request a token.
+pub(crate) async fn cluster(file: &File, servers: &Servers, seen: &mut Observed, namespace: &str) -> Result<()> {
+    seen.decide(servers, |seen| check_jwt_mount(file, seen)).await?;
 
     let trust = if file.has_jwt_mount() {
         trust_of(&file.jwt_mount(), servers, seen, namespace).await?

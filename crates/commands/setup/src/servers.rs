@@ -9,6 +9,7 @@ use api_clients::{Document, RequestError, Response, USER_AGENT};
 use http::Method;
 use references::encode;
 use serde_json::Value;
+use tokio::sync::Semaphore;
 
 use crate::failure::{Failure, Result};
 
@@ -26,6 +27,8 @@ pub(crate) const LIST: &str = "/?list=true";
 
 pub(crate) struct Servers {
     pub(crate) vault: Vault,
+    /// Several steps run at once, and one step can make many requests.
+    vault_permits: Semaphore,
     /// A command that changes only Vault goes on without it.
     cluster: Result<Cluster>,
     pub(crate) host: String,
@@ -53,7 +56,12 @@ impl Servers {
         let Some(vault) = Vault::find(&settings).await? else {
             return Err(Failure::unknown("you have no token for Vault. Set VAULT_TOKEN, or run `vault login`."));
         };
-        Ok(Self { vault, cluster: Err(Failure::unknown("this command has no cluster.")), host: String::new() })
+        Ok(Self {
+            vault,
+            vault_permits: Semaphore::new(REQUESTS_AT_ONCE),
+            cluster: Err(Failure::unknown("this command has no cluster.")),
+            host: String::new(),
+        })
     }
 
     /// A kubeconfig that cannot be used fails the first request to the cluster.
@@ -80,6 +88,7 @@ impl Servers {
         // A second CA would not be the one that the clients of the first trust.
         let waits = if path.ends_with("/root/generate/internal") { &[][..] } else { &RETRY_WAITS };
 
+        let _permit = self.vault_permits.acquire().await;
         let response = repeat(waits, async || self.vault.request(method.clone(), &url, body).await).await;
         let response = response.map_err(|error| {
             Failure::unknown(format!(

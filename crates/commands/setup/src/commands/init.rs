@@ -103,17 +103,21 @@ pub(crate) async fn run(flags: &Init, namespace: Option<&str>, report: &mut Repo
     proofs::cluster(&start.file, &session.servers, &mut session.seen, proofs::DEFAULT).await?;
 
     session.report.count_all_as_done();
-    session.report.outcome = outcome(&start.file);
+    session.report.outcome = session.decide(|seen| Ok(outcome(&start.file, seen))).await?;
     Ok(())
 }
 
-fn outcome(file: &File) -> String {
+fn outcome(file: &File, seen: &Observed) -> String {
     let path = &file.path;
     let namespace = &file.installation.namespace;
-    let service = &file.service;
+
+    // Helm refuses a second release with the same objects. A user who may not read its Secrets cannot run it either.
+    let installed = release::helm_values(seen, namespace, &file.service).ok().flatten();
+    let release = installed.map_or_else(|| file.service.to_string(), |(name, _)| name);
+
     let next = if file.has_jwt_mount() {
         format!(
-            "This installs or upgrades the chart:\n\n  helm upgrade --install {service} \"$CHART\" -n {namespace} --create-namespace --wait --values {path}"
+            "This installs or upgrades the chart:\n\n  helm upgrade --install {release} \"$CHART\" -n {namespace} --create-namespace --wait --values {path}"
         )
     } else {
         "docs/other-installations.md says how to install the controller.".to_owned()

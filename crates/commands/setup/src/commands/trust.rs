@@ -24,6 +24,8 @@ pub(crate) async fn run(flags: &Trust, report: &mut Report) -> Result<()> {
     let file = draft.clone().finish(&flags.file)?;
     let mut session = Session::in_vault_of(&file, report).await?;
 
+    session.decide(|seen| proofs::check_jwt_mount(&file, seen)).await?;
+
     session.connect_cluster(&flags.common).await;
     if flags.rebuilt {
         let claim =

@@ -1,9 +1,10 @@
 //! Reads the file as people save it, and checks what its types cannot.
 
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use serde_saphyr::UserMessageFormatter;
 
@@ -22,6 +23,18 @@ pub(crate) struct Draft {
 struct Top {
     #[serde(default, deserialize_with = "or_empty")]
     installation: Installation,
+}
+
+#[derive(Deserialize)]
+struct TopWithTeams {
+    #[serde(rename = "installation")]
+    _installation: Teams,
+}
+
+#[derive(Deserialize)]
+struct Teams {
+    #[serde(rename = "teams")]
+    _teams: BTreeMap<String, IgnoredAny>,
 }
 
 impl Draft {
@@ -44,8 +57,11 @@ impl Draft {
             return Err("it has no keys. Name the file that `init` has written".to_owned());
         }
 
-        let top: Option<Top> = parse(&text)?;
-        Ok(Self { text, installation: top.unwrap_or_default().installation, values })
+        let installation = parse::<Option<Top>>(&text)?.unwrap_or_default().installation;
+        if !installation.teams.is_empty() {
+            check_team_names(&text)?;
+        }
+        Ok(Self { text, installation, values })
     }
 
     pub(crate) fn finish(self, path: &str) -> Result<File> {
@@ -100,6 +116,15 @@ fn parse<T: DeserializeOwned>(text: &str) -> std::result::Result<T, String> {
 
     serde_saphyr::from_str_with_options(text, options)
         .map_err(|error| error.render_with_formatter(&UserMessageFormatter) + hint)
+}
+
+/// The chart reads these keys too, and Helm takes `no` for `false`, and `010` for `8`.
+fn check_team_names(text: &str) -> std::result::Result<(), String> {
+    let options = serde_saphyr::options! { with_snippet: false, no_schema: true };
+
+    serde_saphyr::from_str_with_options::<TopWithTeams>(text, options)
+        .map(drop)
+        .map_err(|error| error.render_with_formatter(&UserMessageFormatter) + ". Helm would read another name")
 }
 
 fn setting<T: FromStr<Err = String>>(values: &Value, key: &str) -> std::result::Result<Option<T>, String> {

@@ -40,6 +40,8 @@ fn an_error_names_its_line() {
         ("  teams:\n    red--1: {login: approle}\n", "two hyphens", 7),
         ("  teams:\n    data: {login: approle}\n", "a team's name", 7),
         ("  teams:\n    red: {}\n", "login", 7),
+        ("  teams:\n    'on': {login: approle}\n    no: {login: approle}\n", "requires quoting", 8),
+        ("  teams:\n    '007': {login: approle}\n    010: {login: approle}\n", "requires quoting", 8),
         ("  teams:\n    red: {login: approle, groupPrefix: 'a b'}\n", "prefix of a group", 7),
     ] {
         let error = read(format!("{START}{rest}").as_bytes()).err().unwrap();

@@ -1,6 +1,7 @@
 //! Writes what Vault generates into the cluster: role_ids, the certificate of Prometheus, and the controller's token.
 
 use api_clients::Document;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
 use serde_json::{Map, Value, json};
 
@@ -8,7 +9,7 @@ use super::{Run, with_dry_run};
 use crate::failure::{Result, refuse};
 use crate::objects;
 use crate::plan::Content;
-use crate::servers::{Answer, Servers};
+use crate::servers::{Answer, REQUESTS_AT_ONCE, Servers};
 
 pub(super) const CREATE_TOKEN: &str = "auth/token/create/kubernetes-vault";
 pub(super) const SAMPLE_ROLE_ID: &str = "auth/approle/role/sample-app/role-id";
@@ -25,10 +26,12 @@ impl Run<'_> {
 
         let fields = match content {
             Content::RoleIds(paths) => {
-                let mut data = Map::new();
-                for (key, path) in paths {
-                    data.insert(key.clone(), read(&format!("{path}/role-id")).await?["data"]["role_id"].clone());
-                }
+                let entry = async |(key, path): (&String, &String)| {
+                    let role = read(&format!("{path}/role-id")).await;
+                    role.map(|role| (key.clone(), role["data"]["role_id"].clone()))
+                };
+                let data: Map<String, Value> =
+                    stream::iter(paths).map(entry).buffer_unordered(REQUESTS_AT_ONCE).try_collect().await?;
                 json!({"data": data})
             }
             Content::Certificate { pki } => {
