@@ -15,12 +15,14 @@ mod static_token;
 mod teams;
 pub(crate) mod terraform;
 mod tokens;
+mod vanishing;
 mod wrong_shell;
 
 testbed::cases! {
     #[slow] ApiServer: setup_does_what_its_file_says_or_nothing = wrong_shell::each_command,
     #[slow] ApiServer: setup_gives_no_cluster_the_installation_of_another = wrong_shell::first_runs,
     #[slow] ApiServer: setup_finishes_each_interrupted_run = interruptions::are_finished,
+    #[slow] ApiServer: setup_goes_on_if_an_object_vanishes = vanishing::stops_no_other_work,
     #[gate] ApiServer: setup_gives_an_application_only_its_paths = applications::get_their_paths,
     #[slow] ApiServer: setup_leaves_what_others_own = applications::leave_what_others_own,
     #[gate] ApiServer: setup_locks_out_and_revives_no_token = lock_out::revives_no_token,

@@ -1,4 +1,4 @@
-//! Stands between the client and Vault, and fails the requests that a case chooses.
+//! Stands between the client and Vault, and fails or delays the requests that a case chooses.
 
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use testbed::Testbed;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 const REFUSAL: &str =
@@ -17,6 +18,7 @@ pub(super) enum Fault {
     /// The client does not repeat such a request, so its run ends there.
     Refusal,
     BrokenConnection,
+    DelayUntil(CancellationToken),
 }
 
 pub(super) struct Proxy {
@@ -58,6 +60,10 @@ async fn relay(mut client: TcpStream, mut vault: TcpStream, choose: Arc<impl Fn(
                     Fault::None => vault.write_all(bytes).await?,
                     Fault::Refusal => return Ok(client.write_all(REFUSAL.as_bytes()).await?),
                     Fault::BrokenConnection => return Ok(()),
+                    Fault::DelayUntil(end) => {
+                        end.cancelled().await;
+                        vault.write_all(bytes).await?;
+                    }
                 }
             }
             count = vault.read(&mut response) => match count? {

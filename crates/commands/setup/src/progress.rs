@@ -7,7 +7,7 @@ pub(crate) struct Progress {
     verb: &'static str,
     total: usize,
     noun: &'static str,
-    done: usize,
+    pub(crate) done: usize,
 }
 
 impl Progress {

@@ -26,6 +26,9 @@ pub(crate) const SAMPLE_MESSAGE: &str = "hello from Vault";
 const NEW_STORE_TRIES: u32 = 50;
 const NEW_STORE_WAIT: std::time::Duration = std::time::Duration::from_millis(100);
 
+/// So many failures mean that a server is down, or that the token has ended.
+const FAILURES_MAX: usize = 32;
+
 struct Run<'a> {
     servers: &'a Servers,
     /// The ids of those that this run has disabled.
@@ -41,17 +44,29 @@ pub(crate) async fn apply(plan: &Plan, servers: &Servers, report: &mut Report) -
         // A URL that does not work leaves nothing behind.
         report.has_started |= steps.iter().any(|step| !matches!(step.action, Action::TryUrl { .. }));
 
-        let mut results =
-            stream::iter(steps).map(|step| Box::pin(run.step(&step.action))).buffer_unordered(REQUESTS_AT_ONCE);
-        while let Some(result) = results.next().await {
-            report.revoked_tokens = run.revoked_tokens.get();
-            result?;
+        let done_before = progress.done;
+        let result = run_all(steps.iter().map(|step| Box::pin(run.step(&step.action))), &mut progress).await;
 
-            report.done_steps += 1;
-            progress.step();
-        }
+        report.revoked_tokens = run.revoked_tokens.get();
+        report.done_steps += progress.done - done_before;
+        result?;
     }
     Ok(())
+}
+
+/// Returns the first failure. The work goes on after it, so that one bad token or namespace does not hold up the others.
+async fn run_all(work: impl Iterator<Item = impl Future<Output = Result<()>>>, progress: &mut Progress) -> Result<()> {
+    let mut results = stream::iter(work).buffer_unordered(REQUESTS_AT_ONCE);
+    let mut failures = Vec::new();
+
+    while failures.len() < FAILURES_MAX {
+        match results.next().await {
+            Some(Ok(())) => progress.step(),
+            Some(Err(failure)) => failures.push(failure),
+            None => break,
+        }
+    }
+    failures.into_iter().next().map_or(Ok(()), Err)
 }
 
 impl Run<'_> {

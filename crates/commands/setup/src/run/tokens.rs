@@ -9,24 +9,20 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use futures::{StreamExt as _, stream};
 use http::Method;
 use serde_json::{Value, json};
 
-use super::Run;
+use super::{Run, run_all};
 use crate::failure::{Result, refuse};
 use crate::observed::{ENTITY_LOOKUP, strings, text};
 use crate::plan::Logins;
 use crate::progress::Progress;
-use crate::servers::{Answer, LIST, REQUESTS_AT_ONCE};
+use crate::servers::{Answer, LIST};
 
 pub(super) const ACCESSORS: &str = "auth/token/accessors";
 pub(super) const LOOKUP: &str = "auth/token/lookup-accessor";
 pub(super) const REVOKE: &str = "auth/token/revoke-accessor";
 pub(super) const ALIASES: &str = "identity/entity-alias";
-
-/// So many failures mean that Vault is down, or that the token has ended.
-const FAILURES_MAX: usize = 32;
 
 impl Run<'_> {
     pub(super) async fn disable(&self, accessor: &str, alias: &str, entity: Option<&str>) -> Result<()> {
@@ -104,7 +100,6 @@ impl Run<'_> {
         self.for_each_key(&format!("{approle_path}/secret-id"), "secret_ids", destroy).await
     }
 
-    /// The work goes on after a failure, so that one bad token does not protect the others.
     async fn for_each_key(
         &self,
         directory: &str,
@@ -119,17 +114,7 @@ impl Run<'_> {
         let keys = strings(&list["data"]["keys"]);
 
         let mut progress = Progress::new("Looked at", keys.len(), noun);
-        let mut results = stream::iter(keys).map(|key| work(key)).buffer_unordered(REQUESTS_AT_ONCE);
-        let mut failures = Vec::new();
-        while let Some(result) = results.next().await {
-            failures.extend(result.err());
-            if failures.len() >= FAILURES_MAX {
-                break;
-            }
-            progress.step();
-        }
-
-        failures.into_iter().next().map_or(Ok(()), Err)
+        run_all(keys.into_iter().map(|key| work(key)), &mut progress).await
     }
 
     /// A token or a secret_id may expire at any time.
