@@ -16,14 +16,6 @@ locals {
   account     = coalesce(var.controller_account, var.service)
 }
 
-# The applications' AppRoles.
-
-resource "vault_auth_backend" "approle" {
-  type        = "approle"
-  path        = var.name
-  description = local.description
-}
-
 # vault_auth_backend cannot turn off the lockout.
 resource "vault_generic_endpoint" "approle_settings" {
   path           = "sys/auth/${vault_auth_backend.approle.path}/tune"
@@ -44,7 +36,7 @@ resource "vault_generic_endpoint" "approle_settings" {
 
 resource "vault_mount" "pki" {
   type                  = "pki"
-  path                  = "${var.name}-pki"
+  path                  = "${vault_auth_backend.approle.path}-pki"
   description           = local.description
   max_lease_ttl_seconds = 87600 * 3600
 }
@@ -95,7 +87,7 @@ resource "vault_pki_secret_backend_role" "prometheus" {
 # The controller's policy and login.
 
 resource "vault_policy" "controller" {
-  name   = "${var.name}-controller"
+  name   = "${vault_auth_backend.approle.path}-controller"
   policy = <<-EOT
     path "auth/${var.name}/role/+/secret-id" {
       capabilities = ["update"]
@@ -115,7 +107,7 @@ resource "vault_policy" "controller" {
 }
 
 resource "vault_jwt_auth_backend" "cluster" {
-  path                   = "${var.name}-jwt"
+  path                   = "${vault_auth_backend.approle.path}-jwt"
   description            = local.description
   jwt_validation_pubkeys = var.jwks_url == null ? local.public_keys : null
   jwks_url               = var.jwks_url

@@ -70,6 +70,12 @@ variable "share_store" {
   default     = false
 }
 
+variable "share_cluster" {
+  description = "Accepts the keys of a cluster that another installation trusts."
+  type        = bool
+  default     = false
+}
+
 variable "watcher" {
   description = "Creates the role of the watcher, which can read versions and no value."
   type        = bool

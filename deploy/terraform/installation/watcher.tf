@@ -10,7 +10,7 @@ locals {
 
 resource "vault_policy" "watcher" {
   count  = var.watcher ? 1 : 0
-  name   = "${var.name}-watcher"
+  name   = "${vault_auth_backend.approle.path}-watcher"
   policy = join("", [for path in local.watcher_paths : "path \"${path}\" {\n  capabilities = [\"read\"]\n}\n"])
 
   lifecycle {

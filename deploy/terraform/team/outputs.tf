@@ -47,5 +47,11 @@ output "developers_policy" {
 
 output "entry" {
   description = "What the module `values` writes into the file."
-  value       = { installation = var.installation.name, name = var.name, login = var.login, group_prefix = var.group_prefix }
+  value = {
+    installation = var.installation.name
+    name         = var.name
+    login        = var.login
+    group_prefix = var.group_prefix
+    take_over    = var.take_over
+  }
 }

@@ -45,3 +45,9 @@ variable "group_prefix" {
   type        = string
   default     = ""
 }
+
+variable "take_over" {
+  description = "For the file: lets `kubernetes-vault apply` give the team a namespace that exists already."
+  type        = bool
+  default     = false
+}

@@ -15,9 +15,11 @@ locals {
   }
 
   teams = {
-    for team in var.teams : team.entry.name => {
-      for key, value in { login = team.entry.login, groupPrefix = team.entry.group_prefix } : key => value if value != ""
-    }
+    for team in var.teams : team.entry.name => merge(
+      { login = team.entry.login },
+      team.entry.group_prefix == "" ? {} : { groupPrefix = team.entry.group_prefix },
+      team.entry.take_over ? { takeOver = true } : {},
+    )
   }
 
   installation = merge(

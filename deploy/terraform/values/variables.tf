@@ -30,7 +30,7 @@ variable "applications" {
 variable "teams" {
   description = "Each module `team` of the installation."
   type = list(object({
-    entry = object({ installation = string, name = string, login = string, group_prefix = string })
+    entry = object({ installation = string, name = string, login = string, group_prefix = string, take_over = bool })
   }))
   default = []
   validation {

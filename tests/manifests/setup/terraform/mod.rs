@@ -2,6 +2,8 @@
 //!
 //! To record the released state again: `KV_RECORD=1 scripts/suite manifests a_recorded_terraform`.
 
+mod second_cluster;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -25,7 +27,9 @@ testbed::cases! {
     #[pages(PAGE)]
     #[slow] ApiServer: terraform_creates_what_the_client_does = same,
     #[pages(PAGE)]
-    #[slow] ApiServer: terraform_keeps_each_installation_in_its_store = stores,
+    #[slow] ApiServer: terraform_keeps_each_installation_in_its_store = second_cluster::stores,
+    #[pages(PAGE)]
+    #[slow] ApiServer: terraform_checks_before_it_gives_access = second_cluster::late_checks,
     #[pages(PAGE)]
     #[slow] ApiServer: terraform_does_not_undo_a_lock_out = lock_out,
     #[slow] ApiServer: a_recorded_terraform_state_plans_no_replacement = modules_replace_nothing,
@@ -47,6 +51,7 @@ module "red" {
   name         = "red"
   login        = "service-account"
   group_prefix = "oidc:"
+  take_over    = true
 }
 module "blue" {
   source       = "../team"
@@ -188,7 +193,7 @@ async fn the_file_is_complete(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell
         .one("kubectl -n kubernetes-vault get statefulset/own serviceaccount/account configmap/own-installation")
         .await?;
-    shell.one(&format!("{TOFU} output -raw blue | kubectl apply -f -")).await?;
+    shell.one(&format!("kubectl create namespace red && {TOFU} output -raw blue | kubectl apply -f -")).await?;
 
     let printed = apply_as_reader(bed, shell, "--yes").await?;
     ensure!(printed.contains("oidc:team:red") && printed.contains("add default.reports"), "{printed}");
@@ -217,6 +222,11 @@ async fn comparable_objects(bed: &Testbed) -> Result<Objects> {
         if let Some(policy) = object["policy"].as_str() {
             let text: String = policy.replace(&accessor, "ACCESSOR").split_whitespace().collect();
             object["policy"] = json!(BTreeSet::from_iter(text.split("path\"")));
+        }
+
+        // Only the modules need the keys in the record.
+        if let Some(options) = object.get_mut("options").and_then(Value::as_object_mut) {
+            options.remove("cluster_keys");
         }
 
         // The provider writes the value of a claim as a list.
@@ -268,59 +278,6 @@ async fn refuses_invalid_inputs(shell: &Shell) -> Result<()> {
 
     shell.one(": > $ROOT/cluster-keys.pem").await?;
     plan_fails(shell, "Set either public_keys").await
-}
-
-async fn stores(_: &Testbed) -> Result<()> {
-    const NAME: &str = r#"name = "staging""#;
-    let (bed, shell) = start_with_example().await?;
-
-    // A forgotten input never falls back to production's.
-    shell.one("FIRST=$ROOT ROOT=$REPO/terraform/staging && cp -R $FIRST $ROOT && rm $ROOT/terraform.tfstate").await?;
-    for (input, line) in
-        [("name", r#"name *= "kubernetes-vault"$"#), ("kv_mount", "kv_mount"), ("installation", "installation =")]
-    {
-        shell.one(&format!("grep -v '^  {line}' $FIRST/main.tf > $ROOT/main.tf")).await?;
-        plan_fails(&shell, &format!("The argument \"{input}\" is required")).await?;
-    }
-    shell.one("grep -v secret/shared $FIRST/main.tf > $ROOT/main.tf").await?;
-
-    set_inputs(&shell, &[NAME]).await?;
-    plan_fails(&shell, "secret/ is the store of the installation kubernetes-vault").await?;
-    shell.one(r#"echo '{"options": {"kv_mount": ""}}' | vault write sys/auth/kubernetes-vault/tune -"#).await?;
-    plan_fails(&shell, "secret/ may be the store of the installation kubernetes-vault").await?;
-    shell.one(r#"echo '{"options": {"kv_mount": "secret"}}' | vault write sys/auth/kubernetes-vault/tune -"#).await?;
-    // The mount of an installation with a static token has no description.
-    shell.one("vault auth enable -options=kv_mount=trial -options=controller_namespace=default approle").await?;
-    set_inputs(&shell, &[NAME, r#"kv_mount = "trial""#]).await?;
-    plan_fails(&shell, "trial/ is the store of the installation approle").await?;
-    set_inputs(&shell, &[NAME, r#"kv_mount = "cubbyhole""#]).await?;
-    plan_fails(&shell, "cubbyhole/ is not a KV store").await?;
-
-    // The applications take the store and its version from the installation.
-    shell.one("vault secrets enable -path=staging-secret kv").await?;
-    let own_store = r#"kv_mount = "staging-secret""#;
-    set_inputs(&shell, &[NAME, own_store, "service_account_login = true"]).await?;
-    plan_fails(&shell, "needs KV version 2").await?;
-    set_inputs(&shell, &[NAME, own_store]).await?;
-    shell.one(&format!("{TOFU} apply")).await?;
-
-    shell
-        .one("for store in secret staging-secret; do vault kv put $store/shop/web password=$store || exit; done")
-        .await?;
-    let read = format!("VAULT_TOKEN={} vault read", log_in(&bed, "staging", "shop.web").await?);
-    shell.one(&format!("{read} staging-secret/shop/web")).await?;
-    fails(&shell, &format!("{read} secret/data/shop/web"), "permission denied").await?;
-
-    // Only the installation that joins a store must state that.
-    set_inputs(&shell, &[NAME]).await?;
-    plan_fails(&shell, "secret/ is the store of the installation kubernetes-vault").await?;
-    set_inputs(&shell, &[NAME, "share_store = true"]).await?;
-    shell.one(&format!("{TOFU} apply && {TOFU} output -raw values | grep 'sharesStore.*true'")).await?;
-    shell.one("ROOT=$FIRST").await?;
-    plans_nothing(&shell).await?;
-
-    bed.stop().await;
-    Ok(())
 }
 
 async fn lock_out(_: &Testbed) -> Result<()> {
@@ -434,11 +391,7 @@ async fn modules_replace_nothing(_: &Testbed) -> Result<()> {
     }
     let (bed, shell) = start_with_recording().await?;
 
-    // The record's request no longer has the cluster's keys.
-    let expected = [
-        "update module.installation.vault_generic_endpoint.record",
-        "create module.installation.vault_jwt_auth_backend_role.proof",
-    ];
+    let expected = ["create module.installation.vault_jwt_auth_backend_role.proof"];
     let changes = planned(&shell).await?;
     ensure!(changes == expected, "the plan has {changes:?}");
 
