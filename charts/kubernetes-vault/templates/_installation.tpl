@@ -26,7 +26,27 @@ The user's own values win. */}}
 {{- end -}}
 {{- $found := (lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-installation")).data -}}
 {{- if and ($found).id (not (has $found.id (list $own.id $own.replaces))) -}}
-{{- fail (printf "this release belongs to the installation %s with the id %s, and these values have another installation.id: check the context of your kubeconfig, and the values file" $found.name $found.id) -}}
+{{- fail (printf "this release belongs to the installation %s with the id %s, and these values have another installation.id: check the context of your kubeconfig, and the values file. If the last upgrade had the wrong file, run helm rollback" $found.name $found.id) -}}
+{{- end -}}
+{{- if and .Release.IsUpgrade $own.id (not $own.replaces) (not ($found).id) -}}
+{{- include "kubernetes-vault.checkFirstId" . -}}
+{{- end -}}
+{{- end }}
+
+{{/* A release without an id shows its installation only in the controller's configuration. */}}
+{{- define "kubernetes-vault.checkFirstId" -}}
+{{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items -}}
+{{- $isOwn := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name -}}
+{{- $vault := (dig "data" "kubernetes-vault.yml" "" . | fromYaml).vault | default dict -}}
+{{- $name := toString $vault.approleMount -}}
+{{- if and $isOwn (eq (toString ($vault.kubernetesAuth).mount) (print $name "-jwt")) -}}
+{{- $addresses := list $vault.addr (include "kubernetes-vault.config" $ | fromYaml).vault.addr -}}
+{{- if ne $name $.Values.installation.name -}}
+{{- fail (printf "this release belongs to the installation %s, and these values have %s: check the context of your kubeconfig, and the values file" $name $.Values.installation.name) -}}
+{{- else if ne (first $addresses | trimSuffix "/") (last $addresses | trimSuffix "/") -}}
+{{- fail (printf "this release uses Vault at %s, and these values have another vault.addr: check the context of your kubeconfig, and the values file. If that is the same Vault, change the address in a second upgrade" $vault.addr) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- end }}
 

@@ -2,6 +2,8 @@
 //!
 //! To record one again in `tests/fixtures/released`: `KV_RECORD=1 scripts/suite manifests adopts_the_recorded`.
 
+use std::path::Path;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use support::paths::repository;
@@ -137,7 +139,14 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
     );
     site.run("grep yes-really staging.yaml && ! grep 0.9.0 staging.yaml").await?;
     site.says("k init staging --context testbed", "helm upgrade --install named ").await?;
-    site.run("helm upgrade named charts/kubernetes-vault -n 2024 --values staging.yaml").await?;
+    site.says("k init staging --context testbed", "--kube-context 'testbed'").await?;
+
+    // The release has no id yet.
+    let upgrade = "helm upgrade named charts/kubernetes-vault -n 2024 --values staging.yaml";
+    site.refuses(&format!("{upgrade} --set installation.name=b,fullnameOverride=b"), "the installation staging")
+        .await?;
+    site.refuses(&format!("{upgrade} --set vault.addr=https://other.example"), "another vault.addr").await?;
+    site.run(upgrade).await?;
     site.says("kubectl -n 2024 get statefulset broker -o jsonpath='{.spec.template.spec.serviceAccountName}'", "007")
         .await?;
 
@@ -150,6 +159,28 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
     // The script has left it to the user to name that AppRole in the controller's policy.
     ensure!(installation["unmanaged"] == json!(["sys/policies/acl/kubernetes-vault"]), "{installation}");
     site.run("grep 'pkiMount: team/pki' approle.yaml").await?;
+
+    site.bed.stop().await;
+    with_edited_teams(&release.path().join("deploy/vault")).await
+}
+
+/// An adoption gives back no access that an administrator has taken away.
+async fn with_edited_teams(scripts: &Path) -> Result<()> {
+    let site = Site::start(false).await?;
+    site.run(&format!("OLD='{}' && sh $OLD/install.sh --apply --values values.yaml", scripts.display())).await?;
+    site.run("sh $OLD/add-team.sh --apply --login approle red && sh $OLD/lock-out.sh --apply red apps").await?;
+    site.run("kubectl -n red delete rolebinding team && kubectl create namespace blue").await?;
+    site.run("kubectl -n blue create rolebinding team --clusterrole=view --group=people").await?;
+    site.run("sh $OLD/add-team.sh --apply --login approle --take-over blue").await?;
+
+    let installation = adopt(&site, "values.yaml", "kubernetes-vault").await?;
+    let unmanaged = json!([
+        "auth/kubernetes-vault/role/red.apps",
+        "namespaces/blue/rolebindings/team",
+        "namespaces/red/rolebindings/team",
+        "sys/policies/acl/red.apps"
+    ]);
+    ensure!(installation["unmanaged"] == unmanaged, "{installation}");
 
     site.bed.stop().await;
     Ok(())

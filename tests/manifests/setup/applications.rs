@@ -104,6 +104,8 @@ pub(super) async fn leave_what_others_own(_: &Testbed) -> Result<()> {
     // What is ours is repaired.
     site.run("vault write auth/production/role/shop.web token_policies=production_shop.web,admin").await?;
     site.says("k apply production.yaml", r#"becomes ["production_shop.web"]"#).await?;
+    site.run("vault auth tune -audit-non-hmac-request-keys=mine production/ && k apply production.yaml").await?;
+    site.says("vault read sys/auth/production/tune", "[metadata mine]").await?;
     site.run("vault write auth/production/role/shop.web/role-id role_id=web").await?;
     site.refuses("k apply production.yaml", "the role_id of shop.web is its name").await?;
     site.run("vault write auth/production/role/shop.web/role-id role_id=8d1c && k apply production.yaml").await?;
@@ -158,6 +160,8 @@ async fn reserved_names(site: &Site) -> Result<()> {
 async fn renews_the_certificate(site: &Site) -> Result<()> {
     let secret =
         "kubectl -n kubernetes-vault get secret kubernetes-vault-scraper -o jsonpath='{.data.tls\\.crt}' | base64 -d";
+    site.run("add-values production.yaml <<< 'serviceMonitor: {tlsSecret: other}'").await?;
+    site.says("k apply production.yaml", "set serviceMonitor.tlsSecret to kubernetes-vault-scraper").await?;
     site.run("add-values production.yaml <<< 'serviceMonitor: {tlsSecret: kubernetes-vault-scraper}'").await?;
     site.fails("k apply production.yaml", "needs the namespace kubernetes-vault").await?;
 

@@ -58,6 +58,9 @@ pub(super) async fn are_followed(other: &Testbed) -> Result<()> {
     site.run(&format!("k trust production.yaml --jwks-url {url} && ! vault auth list | grep trial")).await?;
     log_in(bed, "own.name", AUDIENCE).await?;
 
+    vault.write(CONFIG, &json!({"jwt_validation_pubkeys": [own], "bound_issuer": "https://old.example"})).await?;
+    site.refuses("k apply production.yaml", "bound_issuer in auth/production-jwt/config").await?;
+
     site.run("vault auth disable production-jwt").await?;
     site.refuses("k trust production.yaml --rebuilt --context testbed", "run `init` with this file and --rebuilt")
         .await?;

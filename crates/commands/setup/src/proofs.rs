@@ -21,6 +21,7 @@ const TOKEN_SECONDS: u32 = 600;
 
 /// Vault looks at the claims only if the signature is right.
 const WRONG_CLAIMS: [&str; 2] = ["invalid audience (aud) claim", "invalid subject (sub) claim"];
+const WRONG_ISSUER: &str = "invalid issuer (iss) claim";
 
 #[derive(PartialEq, Eq)]
 pub(crate) enum Trust {
@@ -106,6 +107,13 @@ pub(crate) async fn trust_of(mount: &str, servers: &Servers, seen: &mut Observed
         Ok(token) => log_in(mount, &token, servers).await?,
         Err(why) => Trust::Unknown(why),
     };
+
+    // With the same keys, each login would still fail.
+    if let Trust::Unknown(why) = &by_login
+        && why.contains(WRONG_ISSUER)
+    {
+        return Ok(Trust::Unknown(format!("{why} Check the context, and bound_issuer in auth/{mount}/config.")));
+    }
 
     // A user who may only read can still compare the keys.
     if matches!(by_login, Trust::Unknown(_))

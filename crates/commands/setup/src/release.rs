@@ -49,7 +49,8 @@ pub(crate) fn check_id(file: &File, seen: &Observed) -> Result<()> {
     let id = text(&config_map["data"]["id"]);
     if !file.installation.has_id(id) {
         refuse!(
-            "the release in this cluster has the installation {} with the id {id}, and {} has another id. Use the file of that release.",
+            "the release in this cluster has the installation {} with the id {id}, and {} has another id. Use the file of that \
+             release. If Helm has installed it with the wrong file, run `helm rollback`.",
             text(&config_map["data"]["name"]),
             file.path
         );

@@ -168,7 +168,8 @@ fn add_teams(file: &mut File, seen: &Observed) -> Result<()> {
 
             let group_prefix =
                 teams::group_prefix(seen, name)?.and_then(|prefix| prefix.parse().ok()).unwrap_or_default();
-            file.installation.teams.entry(team).or_insert(Team { login, group_prefix, take_over: false });
+            let take_over = seen.cluster(&objects::namespace(name))?.is_some() && !teams::owns_namespace(seen, name)?;
+            file.installation.teams.entry(team).or_insert(Team { login, group_prefix, take_over });
         }
     }
     Ok(())

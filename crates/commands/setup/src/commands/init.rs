@@ -103,11 +103,11 @@ pub(crate) async fn run(flags: &Init, namespace: Option<&str>, report: &mut Repo
     proofs::cluster(&start.file, &session.servers, &mut session.seen, proofs::DEFAULT).await?;
 
     session.report.count_all_as_done();
-    session.report.outcome = session.decide(|seen| Ok(outcome(&start.file, seen))).await?;
+    session.report.outcome = session.decide(|seen| Ok(outcome(&start.file, flags, seen))).await?;
     Ok(())
 }
 
-fn outcome(file: &File, seen: &Observed) -> String {
+fn outcome(file: &File, flags: &Init, seen: &Observed) -> String {
     let path = &file.path;
     let namespace = &file.installation.namespace;
 
@@ -115,9 +115,11 @@ fn outcome(file: &File, seen: &Observed) -> String {
     let installed = release::helm_values(seen, namespace, &file.service).ok().flatten();
     let release = installed.map_or_else(|| file.service.to_string(), |(name, _)| name);
 
+    let context = flags.common.kubeconfig.context.as_deref().unwrap_or_default().replace('\'', r"'\''");
     let next = if file.has_jwt_mount() {
         format!(
-            "This installs or upgrades the chart:\n\n  helm upgrade --install {release} \"$CHART\" -n {namespace} --create-namespace --wait --values {path}"
+            "This installs or upgrades the chart:\n\n  helm upgrade --install {release} \"$CHART\" -n {namespace} --create-namespace --wait --values {path} \
+             --kube-context '{context}'"
         )
     } else {
         "docs/other-installations.md says how to install the controller.".to_owned()

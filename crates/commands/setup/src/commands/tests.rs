@@ -48,9 +48,10 @@ struct World(BTreeMap<String, Value>);
 
 impl World {
     fn with_mounts() -> Self {
-        let lockout = json!({"user_lockout_config": {"user_lockout_disable": true}});
+        let config =
+            json!({"audit_non_hmac_request_keys": ["metadata"], "user_lockout_config": {"user_lockout_disable": true}});
         let auth = json!({
-            "production/": {"type": "approle", "accessor": "auth_approle_1", "description": wanted::DESCRIPTION, "config": lockout},
+            "production/": {"type": "approle", "accessor": "auth_approle_1", "description": wanted::DESCRIPTION, "config": config},
             "production-jwt/": {"type": "jwt", "accessor": "auth_jwt_1", "description": wanted::DESCRIPTION},
         });
         let mounts = json!({"secret/": {"type": "kv", "options": {"version": "2"}}, "database/": {"type": "database"}});

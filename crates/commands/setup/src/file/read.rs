@@ -77,7 +77,15 @@ impl Draft {
             }
         }
 
-        let starts = ["sys/policies/acl/", "sys/mounts/", "sys/auth/", "auth/", "secrets/"];
+        let starts = [
+            "sys/policies/acl/",
+            "sys/mounts/",
+            "sys/auth/",
+            "auth/",
+            "secrets/",
+            "namespaces/",
+            "clusterrolebindings/",
+        ];
         let is_object = |path: &&String| path.contains("/roles/") || starts.iter().any(|start| path.starts_with(start));
         if let Some(path) = installation.unmanaged.iter().find(|path| !is_object(path)) {
             return Err(format!(

@@ -1,5 +1,6 @@
 //! The CA of the replicas and of the metrics endpoint, and the certificate of Prometheus.
 
+use references::encode;
 use serde_json::{Value, json};
 
 use super::{DESCRIPTION, MOUNTS, OBJECTS, Planner, SETTINGS};
@@ -101,10 +102,18 @@ impl Planner<'_> {
         let namespace = file.installation.namespace.to_string();
         let name = format!("{}-scraper", file.service);
         let own_path = format!("secrets/{name}");
-        if file.text("/serviceMonitor/tlsSecret") != name
-            || file.is_on("/serviceMonitor/certManager/enabled")
-            || !file.manages(&own_path)
-        {
+        let stated = file.text("/serviceMonitor/tlsSecret");
+        if stated.is_empty() || file.is_on("/serviceMonitor/certManager/enabled") || !file.manages(&own_path) {
+            return Ok(());
+        }
+
+        // The user writes a Secret with another name.
+        if stated != name {
+            if matches!(self.seen.cluster(&objects::secret(&namespace, &encode(stated).to_string())), Ok(None)) {
+                self.plan.notes.push(format!(
+                    "The Secret {namespace}/{stated} of Prometheus is missing. To let `apply` write one, set serviceMonitor.tlsSecret to {name}."
+                ));
+            }
             return Ok(());
         }
 

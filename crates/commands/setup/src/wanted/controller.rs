@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{DESCRIPTION, MOUNTS, OBJECTS, Planner, SETTINGS, enable_auth, is_kv2, record};
 use crate::failure::{Result, refuse};
@@ -22,13 +22,25 @@ const AUDIENCE: &str = "kubernetes-vault-login";
 const LOGIN_SECONDS: u32 = 3_600;
 /// The controller renews its static token at half of this time, so it survives a Vault that is sealed over a weekend.
 const TOKEN_PERIOD_SECONDS: u32 = 168 * 3_600;
+const AUDITED_KEYS: &str = "audit_non_hmac_request_keys";
 
 /// These settings apply to all AppRoles of a mount.
 ///
 /// Vault locks an AppRole after five failed logins, so one misconfigured pod would lock out the others. That lock prevents
 /// guessing, but a secret_id has 128 random bits. And by default, the audit log has only a hash of the pod's namespace.
-fn mount_settings() -> serde_json::Value {
-    json!({"audit_non_hmac_request_keys": ["metadata"], "user_lockout_config": {"lockout_disable": true}})
+fn mount_settings(config: &Value) -> Value {
+    // Vault replaces the whole list.
+    let audited = BTreeSet::from_iter(strings(&config[AUDITED_KEYS]).into_iter().chain(["metadata"]));
+
+    json!({AUDITED_KEYS: audited, "user_lockout_config": {"lockout_disable": true}})
+}
+
+fn locks_approles(config: &Value) -> bool {
+    config["user_lockout_config"]["user_lockout_disable"] != true
+}
+
+fn audits_pods(config: &Value) -> bool {
+    strings(&config[AUDITED_KEYS]).contains(&"metadata")
 }
 
 pub(crate) fn approle_mount(file: &File, plan: &mut Plan, stage: Stage) {
@@ -39,13 +51,13 @@ pub(crate) fn approle_mount(file: &File, plan: &mut Plan, stage: Stage) {
     }
 
     plan.add(stage, format!("enable AppRole auth at auth/{name}"), enable_auth(name, body));
-    tune(name, plan, stage + 1);
+    tune(name, &Value::Null, plan, stage + 1);
 }
 
-fn tune(mount: &str, plan: &mut Plan, stage: Stage) {
+fn tune(mount: &str, config: &Value, plan: &mut Plan, stage: Stage) {
     let what = format!("turn off the lock after failed logins at auth/{mount}, and audit each pod's namespace");
 
-    plan.add(stage, what, Action::update(format!("sys/mounts/auth/{mount}/tune"), mount_settings()));
+    plan.add(stage, what, Action::update(format!("sys/mounts/auth/{mount}/tune"), mount_settings(config)));
 }
 
 /// The maximum TTL must not be below `vault.wrappingTTL`.
@@ -76,10 +88,11 @@ impl Planner<'_> {
             Some(mount) if file.id_mount() != name && mount["description"] != DESCRIPTION => {
                 refuse!("auth/{name} belongs to others, and the controller could use each of its AppRoles.");
             }
-            Some(mount) if mount["config"]["user_lockout_config"]["user_lockout_disable"] != true => {
+            Some(mount) if locks_approles(&mount["config"]) || !audits_pods(&mount["config"]) => {
                 let path = format!("sys/auth/{name}");
                 if file.manages(&path) {
-                    tune(name, &mut self.plan, SETTINGS);
+                    tune(name, &mount["config"], &mut self.plan, SETTINGS);
+                    self.plan.overwritten.push(path);
                 }
             }
             _ => {}
@@ -130,13 +143,13 @@ impl Planner<'_> {
         let name = self.file.name();
         let Some(config) = self.seen.auth_mount(name)?.map(|mount| &mount["config"]) else { return Ok(()) };
 
-        if config["user_lockout_config"]["user_lockout_disable"] != true {
+        if locks_approles(config) {
             self.plan.notes.push(format!(
                 "auth/{name} locks an AppRole after failed logins, so one misconfigured pod can lock out the others. To change \
                  that: vault auth tune -user-lockout-disable=true {name}/"
             ));
         }
-        if !strings(&config["audit_non_hmac_request_keys"]).contains(&"metadata") {
+        if !audits_pods(config) {
             self.plan.notes.push(format!(
                 "The audit log of auth/{name} has a hash instead of each pod's namespace. To change that, add metadata to its \
                  audit_non_hmac_request_keys."
@@ -204,7 +217,7 @@ impl Planner<'_> {
     }
 }
 
-fn login(file: &File, account: &str, policy: &str) -> serde_json::Value {
+fn login(file: &File, account: &str, policy: &str) -> Value {
     json!({
         "role_type": "jwt",
         "user_claim": "sub",

@@ -123,6 +123,11 @@ impl Planner<'_> {
         let policy = file.policy_name(&previews);
         let rules = policy::rule(&format!("{}/data/{previews}/*", file.installation.store), &["read"]);
         if team.login == Login::Approle {
+            // A lock-out of 0.9.0 has deleted this AppRole. A new one would end that.
+            let own = format!("{name}.{APPLICATION}");
+            if self.is_adopting && has_role && self.seen.vault(&file.approle_path(&own))?.is_none() {
+                self.plan.overwritten.extend([file.approle_path(&own), policy::path(&file.policy_name(&own))]);
+            }
             return self.approle(&previews, &policy, &rules);
         }
 
@@ -209,8 +214,7 @@ impl Planner<'_> {
     }
 
     fn team_groups(&mut self, name: &str, team: &Team) -> Result<()> {
-        let is_new = self.seen.cluster(&objects::namespace(name))?.is_none();
-        self.binding(&role_binding(name), "edit", &format!("{}team:{name}", team.group_prefix), is_new)?;
+        self.binding(name, &role_binding(name), "edit", &format!("{}team:{name}", team.group_prefix))?;
 
         if self.seen.cluster(&format!("{RBAC}/clusterroles/previews"))?.is_none() {
             self.plan.notes.push(format!(
@@ -226,23 +230,38 @@ impl Planner<'_> {
                 );
             }
         }
-        self.binding(&cluster_role_binding(name), "previews", &format!("{}previews:{name}", team.group_prefix), false)
+        self.binding(name, &cluster_role_binding(name), "previews", &format!("{}previews:{name}", team.group_prefix))
     }
 
     /// An administrator may add subjects, so an existing binding stays as it is.
-    fn binding(&mut self, path: &str, role: &str, group: &str, is_in_new_namespace: bool) -> Result<()> {
+    fn binding(&mut self, team: &str, path: &str, role: &str, group: &str) -> Result<()> {
         let (collection, name) = path.rsplit_once('/').unwrap_or_default();
-        let kind = if collection.contains("/namespaces/") { "RoleBinding" } else { "ClusterRoleBinding" };
+        let is_in_namespace = collection.contains("/namespaces/");
+        let kind = if is_in_namespace { "RoleBinding" } else { "ClusterRoleBinding" };
+        let short_path = path.trim_start_matches(RBAC).trim_start_matches('/');
+        if !self.file.manages(short_path) {
+            return Ok(());
+        }
 
         if let Some(old) = self.seen.cluster(path)? {
             let has_group = old["subjects"].as_array().into_iter().flatten().any(|subject| subject["name"] == group);
             if !has_group || old["roleRef"]["name"] != role {
+                self.plan.overwritten.push(short_path.to_owned());
                 self.plan.left_to_do.push(format!(
-                    "The {kind} {name} does not give the group {group} the role {role}. Delete or edit it."
+                    "The {kind} {name} does not give the group {group} the role {role}. Delete or edit it, or add {short_path} to \
+                     installation.unmanaged."
                 ));
             }
             return Ok(());
         }
+
+        // An administrator may have taken this permission from an existing team.
+        let has_namespace = self.seen.cluster(&objects::namespace(team))?.is_some();
+        if has_namespace && self.seen.policy(&developers_policy(self.file, team))?.is_some() {
+            self.plan.overwritten.push(short_path.to_owned());
+        }
+
+        let is_in_new_namespace = is_in_namespace && !has_namespace;
 
         let api = "rbac.authorization.k8s.io";
         let object: Value = json!({
