@@ -93,7 +93,7 @@ async fn install_and_disturb(bed: &Testbed, shell: &Shell) -> Result<()> {
     add_application(bed, shell, &block(GITOPS, "argo-cd")?).await?;
     shell.one("vault kv put secret/shop/blog admin=one root=two database=three").await?;
     add_application(bed, shell, &block(CHARTS, "argo-application")?).await?;
-    wait_for(shell, LOG, "one mysql://blog:three@db password=three").await?;
+    wait_for(shell, LOG, "one mysql://blog:three@db mysql://blog:three@db three").await?;
     wait_for(shell, &format!("{APPLICATIONS} -o jsonpath='{{..operationState.phase}}'"), "Succeeded Succeeded").await?;
     // Self-heal and pruning would each start an operation.
     let operations = format!("{APPLICATIONS} -o jsonpath='{{..operationState.startedAt}}'");
