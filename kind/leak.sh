@@ -55,7 +55,7 @@ web_pods_have() {
 proof_fails() {
     local output code=0
     # shellcheck disable=SC1091 # `follow` writes it.
-    output=$(cd "$work" && source variables && kubectl vault-secrets -n shop --prove --changed-at "$changed" "$@" 2>&1) || code=$?
+    output=$(cd "$work" && source variables && kubernetes-vault secrets -n shop --prove --changed-at "$changed" "$@" 2>&1) || code=$?
     echo "$output" >>"$log"
 
     # An empty selection also exits with 1.

@@ -132,7 +132,7 @@ pub(super) fn delete_own_policy(
     match seen.policy(name)? {
         Some(_) if is_ours => plan.delete(stage, path),
         Some(_) => {
-            plan.notes.push(format!("The policy {name} stays, because it is unmanaged or may belong to others."))
+            plan.notes.push(format!("The policy {name} stays, because it is unmanaged or may belong to others."));
         }
         None => {}
     }

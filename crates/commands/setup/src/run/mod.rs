@@ -130,7 +130,7 @@ impl Run<'_> {
         for _ in 0..NEW_STORE_TRIES {
             match self.write(SAMPLE_SECRET, &body).await {
                 Err(failure) if failure.message.to_lowercase().contains("upgrad") => {
-                    tokio::time::sleep(NEW_STORE_WAIT).await
+                    tokio::time::sleep(NEW_STORE_WAIT).await;
                 }
                 result => return result,
             }
