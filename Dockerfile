@@ -5,7 +5,7 @@
 # The other targets are `init` and `sample-app`. `make images` builds all three, and `make init-image` only `init`.
 
 # A Debian with the Rust of rust-toolchain.toml.
-ARG BASE=docker.io/library/rust:1.95.0-slim-bookworm
+ARG BASE=docker.io/library/rust:1.100.1-slim-bookworm
 
 FROM ${BASE} AS c-compiler
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*

@@ -56,7 +56,7 @@ let
       # the same.
       installPhase = ''
         for package in ${toString workspace.packages}; do
-          rm -rf target/*/${profile}/.fingerprint/$package-*
+          rm -rf target/*/${profile}/build/$package
         done
         # The entries of this cache have a random order.
         rm target/.rustc_info.json
@@ -88,7 +88,7 @@ rustPlatform.buildRustPackage (
   // ifTest {
     # cargo adds a hash to the name of a test. The older file is the stand-in's.
     installPhase = ''
-      install -D "$(find target/*/${profile}/deps -name '${test}-*' -executable -newer ${dependencies})" $out/bin/${test}
+      install -D "$(find target/*/${profile}/build/${package} -name '${test}-*' -executable -newer ${dependencies})" $out/bin/${test}
     '';
   } { }
 )

@@ -8,8 +8,8 @@ source "$OFFLINE_DIR/../kind/lib.sh"
 needs_go() {
     local found
     found=$(cd / && go env GOVERSION 2>/dev/null | sed 's/^go//') || true
-    [[ -n $found && $(printf '%s\n' 1.26 "$found" | sort -V | head -1) == 1.26 ]] ||
-        fail "Go 1.26 or later is missing (found: ${found:-none})" "install it from https://go.dev/dl/ and put its bin directory on PATH"
+    [[ -n $found && $(printf '%s\n' 1.27 "$found" | sort -V | head -1) == 1.27 ]] ||
+        fail "Go 1.27 or later is missing (found: ${found:-none})" "install it from https://go.dev/dl/ and put its bin directory on PATH"
 }
 
 # Prints the paths of the testbed's kube-apiserver, etcd, Vault and Helm, one per line. Gets them if they are not in the

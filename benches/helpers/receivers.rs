@@ -130,7 +130,7 @@ async fn serve(tls: TlsAcceptor, token: Option<Arc<str>>, stream: TcpStream) -> 
     let (mut stream, body) = simulated_init_container::read_push(&tls, token.as_deref(), stream).await?;
     let at = Instant::now();
     let push = wire::Push::decode(&body)?;
-    let answer = push.attempt.as_deref().map(wire::attempt_body).unwrap_or_default();
+    let answer = push.attempt.as_deref().map_or_default(wire::attempt_body);
     http1::respond(&mut stream, 200, "connection: close\r\n", answer.as_bytes(), answer.len()).await?;
     stream.shutdown().await?;
     Ok(at)

@@ -1,7 +1,6 @@
 //! One secret changes for 500 Deployments. A tenth refuses patches, and a tenth is stuck in a release.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -133,7 +132,7 @@ async fn set_ready(pods: &Api<Pod>, name: &str) -> Result<()> {
 }
 
 /// Like a kubelet, for all but those of the broken release. Returns at the first error.
-pub(super) async fn start_new_pods(rig: &Rig) -> Result<Infallible> {
+pub(super) async fn start_new_pods(rig: &Rig) -> Result<!> {
     let pods: Api<Pod> = Api::namespaced(rig.client.clone(), NAMESPACE);
     let pending = ListParams::default().fields("status.phase=Pending").labels("!release").match_any();
     let mut started = BTreeSet::new();

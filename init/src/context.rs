@@ -84,7 +84,7 @@ impl Context {
 
     /// Zero if the pod has no secrets.
     pub(crate) fn refresh_interval(&self) -> Duration {
-        self.plan.as_ref().map(|plan| plan.refresh_interval).unwrap_or_default()
+        self.plan.as_ref().map_or_default(|plan| plan.refresh_interval)
     }
 
     /// What VAULT_CACERT contains now.

@@ -107,7 +107,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), Error> {
         () = stop.cancelled() => None,
         ended = &mut vault_task => Some(Err(vault_ended(ended))),
         started = starting => Some(started),
-        never = control_socket::answer_while_starting(&config, &state, &issuer) => match never {},
+        never = control_socket::answer_while_starting(&config, &state, &issuer) => never,
     };
 
     let ended = match started {

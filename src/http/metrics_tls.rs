@@ -103,7 +103,7 @@ impl MetricsTls {
                     role: role.clone(),
                     common_name: config.kubernetes.service.clone(),
                     alt_names: std::env::var("HOSTNAME").unwrap_or_default(),
-                    ip_sans: own_address().map(|ip| ip.to_string()).unwrap_or_default(),
+                    ip_sans: own_address().map_or_default(|ip| ip.to_string()),
                     ..CertificateRequest::default()
                 };
 

@@ -3,8 +3,6 @@
 //!
 //! `promtool` is in Debian's package `prometheus`; scripts/prerequisites installs it.
 
-#![expect(clippy::unwrap_used, reason = "what is missing here is a failed test")]
-
 mod document;
 mod files;
 mod helpers;

@@ -99,7 +99,7 @@ impl Containers {
             });
         }
 
-        let sidecar_mounts = sidecar.map(|sidecar| sidecar.volume_mounts.clone()).unwrap_or_default();
+        let sidecar_mounts = sidecar.map_or_default(|sidecar| sidecar.volume_mounts.clone());
         Self { all, sidecar_mounts, has_reload: reload_port.is_some() }
     }
 

@@ -91,7 +91,7 @@ impl Pod {
             return None;
         }
 
-        let status = init.map(|init| object.status_of(&init.name)).unwrap_or_default();
+        let status = init.map_or_default(|init| object.status_of(&init.name));
         let end = status.state.terminated.as_ref();
         let summary = end.and_then(|end| Summary::last_in(&end.message));
         let at_start = summary.clone().and_then(Result::ok).unwrap_or_default();
@@ -101,9 +101,8 @@ impl Pod {
         }
 
         let sidecar = init.and_then(|init| object.our_sidecar(init));
-        let declared = init.map(|init| Declared::of(object, &view, init)).unwrap_or_default();
-        let hand_written =
-            init.map(|init| HandWritten::of(object, &view, init, &declared, sidecar)).unwrap_or_default();
+        let declared = init.map_or_default(|init| Declared::of(object, &view, init));
+        let hand_written = init.map_or_default(|init| HandWritten::of(object, &view, init, &declared, sidecar));
 
         let sidecar_status = sidecar.map(|sidecar| object.status_of(&sidecar.name));
         let has_restarted = sidecar_status.iter().chain([&status]).any(|status| status.restart_count > 0);
@@ -139,7 +138,7 @@ impl Pod {
             may_hide_secrets,
             has_restarted,
             unresolved,
-            warnings: init.map(|init| warnings::of(object, init)).unwrap_or_default(),
+            warnings: init.map_or_default(|init| warnings::of(object, init)),
             variables: Variables::of(object, &view),
             all_keys: wanted_keys(&view),
             declared,

@@ -48,7 +48,7 @@ impl Proxies {
         Self {
             http: either("HTTP_PROXY"),
             https: either("HTTPS_PROXY"),
-            exceptions: either("NO_PROXY").map(|text| NoProxy::parse(&text)).unwrap_or_default(),
+            exceptions: either("NO_PROXY").map_or_default(|text| NoProxy::parse(&text)),
         }
     }
 

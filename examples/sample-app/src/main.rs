@@ -61,7 +61,7 @@ async fn run() -> Result<()> {
     tokio::select! {
         _ = terminated.recv() => println!("Terminated."),
         _ = interrupted.recv() => println!("Interrupted."),
-        never = vault.keep_token(), if renewable => match never {},
+        never = vault.keep_token(), if renewable => never,
     }
 
     Ok(())

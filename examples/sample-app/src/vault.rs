@@ -2,7 +2,6 @@
 //!
 //! Redirects are not followed, because they would send the token to another host. Errors never contain a token.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,7 +138,7 @@ impl Vault {
     }
 
     /// Renews the token at once, because the file does not tell how old it is, and then at half of each lease.
-    pub(crate) async fn keep_token(&self) -> Infallible {
+    pub(crate) async fn keep_token(&self) -> ! {
         loop {
             let pause = match self.renew().await {
                 Ok(renewed) => Duration::from_secs((renewed.lease_duration / 2).max(1)),

@@ -30,7 +30,7 @@ impl ReloadUrl {
         }
 
         let uri: Uri = text.parse().ok()?;
-        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = uri.query().map_or_default(|query| format!("?{query}"));
         Some(Self { endpoint, path: format!("{}{query}", uri.path()) })
     }
 

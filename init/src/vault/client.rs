@@ -133,7 +133,7 @@ impl Vault {
             Some(proxy) => Some((proxy, None)),
             None => None,
         };
-        let via = proxy.as_ref().map(|(p, _)| format!(" through the proxy {}", p.endpoint)).unwrap_or_default();
+        let via = proxy.as_ref().map_or_default(|(p, _)| format!(" through the proxy {}", p.endpoint));
         crate::log::debug(&format!("Asking Vault at {endpoint}{via}."));
 
         let namespace = options.namespace.as_deref().map(HeaderValue::from_str).transpose();

@@ -3,7 +3,6 @@
 mod leader;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,10 +57,10 @@ struct Replica {
 }
 
 /// Tells each command what this replica waits for, until it has started. [`start`] logs why there is no socket.
-pub(super) async fn answer_while_starting(config: &Config, state: &ReplicaState, vault: &vault::Handle) -> Infallible {
+pub(super) async fn answer_while_starting(config: &Config, state: &ReplicaState, vault: &vault::Handle) -> ! {
     let why = || {
         let what = state.startup.waits_for().unwrap_or_else(|| "the API server or its storage".to_owned());
-        let cause = vault.problem().map(|problem| format!(" It cannot use Vault: {problem}")).unwrap_or_default();
+        let cause = vault.problem().map_or_default(|problem| format!(" It cannot use Vault: {problem}"));
         format!("this replica has not started yet, and serves no pod. It waits for {what}.{cause}")
     };
 

@@ -23,8 +23,8 @@ pub(super) fn sample(state: &ReplicaState, ready: bool) -> Sample {
     Sample {
         waiting: waiting(state),
         raft: raft.and_then(Handle::status).map(|status| raft_sample(&status)),
-        refused: raft.map(|raft| raft.refused().to_vec()).unwrap_or_default(),
-        other_secrets: raft.map(Handle::other_secrets).unwrap_or_default(),
+        refused: raft.map_or_default(|raft| raft.refused().to_vec()),
+        other_secrets: raft.map_or_default(Handle::other_secrets),
         watch: WatchSample {
             fresh: state.watch.fresh(),
             restarts: watch.restarts,

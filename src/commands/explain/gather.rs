@@ -75,7 +75,7 @@ impl Explainer {
             None => None,
         };
 
-        let remembered = uid.as_ref().map(|uid| self.recent_events.of(uid)).unwrap_or_default();
+        let remembered = uid.as_ref().map_or_default(|uid| self.recent_events.of(uid));
         let rules = self.rules.borrow().clone();
         let mut facts = Facts {
             name,
@@ -137,7 +137,7 @@ impl Explainer {
             ),
         };
 
-        let mut reported = uid.map(|uid| self.calls.facts(uid)).unwrap_or_default();
+        let mut reported = uid.map_or_default(|uid| self.calls.facts(uid));
         if let Some(status) = uid.and_then(|uid| self.reports.status(uid)) {
             reported.extend(explain::report_facts(&status));
         }

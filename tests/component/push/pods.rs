@@ -25,7 +25,7 @@ testbed::cases! {
 }
 
 fn uid(receiver: &Receiver) -> Value {
-    receiver.pushes().first().map(|push| push.message["podUID"].clone()).unwrap_or_default()
+    receiver.pushes().first().map_or_default(|push| push.message["podUID"].clone())
 }
 
 async fn same_named_pods_in_two_namespaces_are_served(suite: &Suite) -> Result<()> {

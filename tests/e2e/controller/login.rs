@@ -1,6 +1,5 @@
 //! The controller's own login to Vault: tokens that expire, tokens that are replaced, and Kubernetes auth.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -59,7 +58,7 @@ async fn a_token_with_a_short_period_is_renewed(cluster: Arc<Cluster>) -> Result
 }
 
 /// Renews a token until dropped.
-async fn keep_alive(cluster: &Cluster, token: &str) -> Result<Infallible> {
+async fn keep_alive(cluster: &Cluster, token: &str) -> Result<!> {
     let mut due = tokio::time::interval(RENEW_EVERY);
     loop {
         due.tick().await;

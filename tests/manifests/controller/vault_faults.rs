@@ -111,7 +111,7 @@ async fn unverifiable_tokens(bed: &Testbed) -> Result<()> {
 async fn wait_for_failure(shell: &Shell, command: &str, words: &str) -> Result<String> {
     let command = format!("kubectl -n kubernetes-vault exec kubernetes-vault-0 -- kubernetes-vault {command}");
     poll_until(words, LIMIT, || async {
-        let printed = shell.one(&command).await.err().map(|error| error.to_string()).unwrap_or_default();
+        let printed = shell.one(&command).await.err().map_or_default(|error| error.to_string());
         Ok(Some(printed.split_whitespace().collect::<Vec<_>>().join(" ")).filter(|line| line.contains(words)))
     })
     .await

@@ -66,7 +66,7 @@ pub(super) fn derives() -> Result<()> {
         let is_it = |object: &&Value| {
             object["kind"] == kind && object["metadata"]["name"].as_str().is_some_and(|name| name.ends_with(end))
         };
-        objects.iter().find(is_it).map(Value::to_string).unwrap_or_default()
+        objects.iter().find(is_it).map_or_default(Value::to_string)
     };
 
     let first = objects(json!({}))?;

@@ -61,7 +61,7 @@ async fn step_by_step(site: &Site, command: &str) -> Result<()> {
         let only_asks = line.starts_with("GET ")
             || ["login", "lookup", "capabilities", "create-orphan"].iter().any(|word| line.contains(word));
         let may_pass =
-            only_asks || left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
+            only_asks || left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
         if may_pass { Fault::None } else { Fault::Refusal }
     })
     .await?;

@@ -274,8 +274,7 @@ fn judge(command: &Command, name: &str, result: &Result<String>, before: &Object
     // The second Vault is right for the file `second.yaml` only together with the third cluster, so it never changes.
     let cluster = if name == "production" { "cluster-0 " } else { "cluster-1 " };
     let is_of_file = |object: &String| {
-        let content =
-            [before, after].map(|objects| objects.get(object).map(ToString::to_string).unwrap_or_default()).concat();
+        let content = [before, after].map(|objects| objects.get(object).map_or_default(ToString::to_string)).concat();
         let is_in_vault = if object.contains(" identity/") {
             content.contains(&format!("\"auth/{name}"))
         } else {

@@ -187,7 +187,6 @@ impl Runner {
         self.trials.iter().any(|trial| !trial.has_ignored_flag())
     }
 
-    #[must_use]
     pub fn run(mut self) -> ExitCode {
         for filter in &self.filters {
             if !self.trials.iter().any(|trial| self.matches(filter, trial.name())) {

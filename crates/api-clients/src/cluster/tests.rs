@@ -1,4 +1,3 @@
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
@@ -17,7 +16,7 @@ fn cluster(script: fn(&str, usize) -> Option<Response<String>>) -> Cluster {
         let response = script(&request.uri().to_string(), count.fetch_add(1, Ordering::Relaxed));
         async {
             let Some(response) = response else { return std::future::pending().await };
-            Ok::<_, Infallible>(response.map(|body| Body::from(body.into_bytes())))
+            Ok::<_, !>(response.map(|body| Body::from(body.into_bytes())))
         }
     });
     Cluster { client: Client::new(service, "shop").into(), list: "/pods?".to_owned(), labels: String::new() }

@@ -70,7 +70,7 @@ async fn connect(flags: &KubeconfigFlags, user_agent: &'static str) -> Result<(C
     impersonate(&mut config.auth_info, flags)?;
     config.headers.push((USER_AGENT, HeaderValue::from_static(user_agent)));
 
-    let authority = config.cluster_url.authority().map(http::uri::Authority::as_str).unwrap_or_default();
+    let authority = config.cluster_url.authority().map_or_default(http::uri::Authority::as_str);
     let host = authority.rsplit('@').next().unwrap_or_default().to_owned();
     Ok((transport::client(config, proxy).await?, host))
 }

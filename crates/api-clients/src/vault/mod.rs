@@ -229,7 +229,7 @@ impl<'a> Round<'a> {
 
     async fn subkeys(&self, mount: &str, name: &str, pinned: Option<&str>) -> Result<Answer, Content> {
         let of_newest = format!("{mount}subkeys/{name}?depth={DEPTH_MAX}");
-        let version = pinned.map(|number| format!("&version={number}")).unwrap_or_default();
+        let version = pinned.map_or_default(|number| format!("&version={number}"));
         let response = self.get(&format!("{of_newest}{version}")).await?;
 
         let newest_version = match pinned {

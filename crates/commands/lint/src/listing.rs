@@ -82,7 +82,7 @@ impl Row {
 
     fn cells(&self) -> [String; 6] {
         let ObjectName { kind, namespace, name } = &self.workload;
-        let version = self.parameters.get("version").map(|number| format!("?version={number}")).unwrap_or_default();
+        let version = self.parameters.get("version").map_or_default(|number| format!("?version={number}"));
         [
             namespace.as_deref().unwrap_or("-"),
             &format!("{kind}/{name}"),

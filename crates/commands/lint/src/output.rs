@@ -107,5 +107,5 @@ fn of_policy(flags: &Flags, role: &str, report: &Report, code: u8) -> Output {
         }
     };
 
-    Output { out: policy.map(|policy| policy.hcl()).unwrap_or_default().into(), err, code }
+    Output { out: policy.map_or_default(|policy| policy.hcl()).into(), err, code }
 }

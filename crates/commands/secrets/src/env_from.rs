@@ -80,7 +80,7 @@ async fn keys_in_vault(flags: &Flags) -> Result<Vec<String>, Failure> {
     answers.key_names(&source).map_err(|verdict| match verdict.state {
         State::Missing => Failure { code: EXIT_FAILURE, message: format!("{}. Check the path.", verdict.detail) },
         _ => {
-            let remedy = verdict.advice.map(verdicts::Advice::text).unwrap_or_default();
+            let remedy = verdict.advice.map_or_default(verdicts::Advice::text);
             Failure { code: EXIT_UNKNOWN, message: format!("{}. {remedy}", verdict.detail) }
         }
     })

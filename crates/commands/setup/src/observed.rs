@@ -106,7 +106,7 @@ impl Observed {
     pub(crate) fn list(&self, directory: &str) -> Result<Vec<&str>> {
         let listed = self.vault(&format!("{directory}{LIST}"))?;
 
-        Ok(listed.map(|data| strings(&data["keys"])).unwrap_or_default())
+        Ok(listed.map_or_default(|data| strings(&data["keys"])))
     }
 
     pub(crate) fn policy(&self, name: &str) -> Result<Option<&str>> {
@@ -149,7 +149,7 @@ impl Observed {
     }
 
     pub(crate) fn items(&self, path: &str) -> Result<&[Value]> {
-        Ok(self.cluster(path)?.and_then(|list| list["items"].as_array()).map(Vec::as_slice).unwrap_or_default())
+        Ok(self.cluster(path)?.and_then(|list| list["items"].as_array()).map_or_default(Vec::as_slice))
     }
 }
 

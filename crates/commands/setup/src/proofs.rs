@@ -126,7 +126,7 @@ pub(crate) async fn trust_of(mount: &str, servers: &Servers, seen: &mut Observed
 
 /// Returns `None` if the mount has no copy of any key.
 pub(crate) fn has_key_in_common(mount: &str, seen: &Observed) -> Result<Option<bool>> {
-    let in_vault = seen.vault(&format!("auth/{mount}/config"))?.map(keys::of_config).unwrap_or_default();
+    let in_vault = seen.vault(&format!("auth/{mount}/config"))?.map_or_default(keys::of_config);
     let Some(jwks) = seen.cluster(keys::PATH)?.filter(|_| !in_vault.is_empty()) else { return Ok(None) };
 
     Ok(Some(keys::of_jwks(jwks)?.iter().any(|key| in_vault.contains(key))))

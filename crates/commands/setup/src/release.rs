@@ -92,7 +92,7 @@ fn of_controller(seen: &Observed, namespace: &str, service: &str, configuration:
     let values = Draft::parse(configuration.as_bytes()).unwrap_or_default().values;
     let field = |value: &Value, name: &str| {
         let found = value.as_object().into_iter().flatten().find(|(key, _)| key.eq_ignore_ascii_case(name));
-        found.map(|(_, value)| value.clone()).unwrap_or_default()
+        found.map_or_default(|(_, value)| value.clone())
     };
     let vault = field(&values, "vault");
 

@@ -69,7 +69,7 @@ impl Servers {
         let connected = kubeconfig::client_and_host(flags, USER_AGENT).await;
         let connected = connected.and_then(|(client, host)| Ok((Cluster::new(&client, None, None)?, host)));
 
-        self.host = connected.as_ref().map(|(_, host)| host.clone()).unwrap_or_default();
+        self.host = connected.as_ref().map_or_default(|(_, host)| host.clone());
         self.cluster = connected.map(|(cluster, _)| cluster).map_err(Failure::from);
     }
 

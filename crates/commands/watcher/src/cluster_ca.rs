@@ -1,6 +1,5 @@
 //! Connects again after the kubelet has written another CA for the API server into the watcher's pod.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use api_clients::cluster::Cluster;
@@ -22,7 +21,7 @@ pub(super) fn read() -> Cas {
 }
 
 /// `in_use` is from before the clusters have got their client.
-pub(super) async fn follow(mut in_use: Cas, flags: &KubeconfigFlags, clusters: &[&Cluster]) -> Infallible {
+pub(super) async fn follow(mut in_use: Cas, flags: &KubeconfigFlags, clusters: &[&Cluster]) -> ! {
     loop {
         sleep(READ_INTERVAL).await;
 

@@ -34,7 +34,6 @@ mod vault;
 mod vault_schedule;
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use api_clients::clock::now_seconds;
@@ -89,11 +88,7 @@ impl Error {
 }
 
 /// Runs until its future is dropped.
-async fn follow(
-    flags: &Flags,
-    namespace: Option<&str>,
-    snapshots: watch::Sender<Snapshot>,
-) -> Result<Infallible, Error> {
+async fn follow(flags: &Flags, namespace: Option<&str>, snapshots: watch::Sender<Snapshot>) -> Result<!, Error> {
     let session = Session::new(flags).await?;
     let cas = cluster_ca::read();
     let client = kubeconfig::client(&flags.kubeconfig, USER_AGENT).await?;
@@ -133,14 +128,14 @@ async fn follow(
     }
 }
 
-async fn judge(state: &RefCell<State>) -> Infallible {
+async fn judge(state: &RefCell<State>) -> ! {
     loop {
         state.borrow_mut().judge(Instant::now(), now_seconds());
         sleep(TICK).await;
     }
 }
 
-async fn publish(state: &RefCell<State>, snapshots: &watch::Sender<Snapshot>) -> Infallible {
+async fn publish(state: &RefCell<State>, snapshots: &watch::Sender<Snapshot>) -> ! {
     loop {
         snapshots.send_replace(Snapshot::of(&state.borrow(), Instant::now()));
         sleep(SNAPSHOT_INTERVAL).await;

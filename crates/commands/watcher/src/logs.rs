@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 
 use api_clients::clock::now_seconds;
 use api_clients::cluster::{Cluster, LOGS_PER_NODE, Log, NODES_AT_ONCE, Node, PodReference};
@@ -24,7 +23,7 @@ struct Reader<'a> {
     warnings: LogLimit<String>,
 }
 
-pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> Infallible {
+pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let reader = Reader { cluster, state, warnings: LogLimit::default() };
     let mut reading = FuturesUnordered::new();
     let mut busy_nodes = BTreeSet::new();

@@ -1,7 +1,6 @@
 //! Lists and watches the pods of one namespace, or of all.
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use api_clients::clock::now_seconds;
@@ -18,12 +17,7 @@ use super::{RETRY_MAX, RETRY_MIN};
 /// After a restore of etcd, a watch can stay quiet at a resource version of the future. Only a list ends that.
 const LIST_INTERVAL: Duration = Duration::from_secs(1_800);
 
-pub(super) async fn follow(
-    cluster: &Cluster,
-    scope: Option<&str>,
-    refreshed: &Selector,
-    state: &RefCell<State>,
-) -> Infallible {
+pub(super) async fn follow(cluster: &Cluster, scope: Option<&str>, refreshed: &Selector, state: &RefCell<State>) -> ! {
     let warnings = LogLimit::<()>::default();
     let mut pause = RETRY_MIN;
 

@@ -4,7 +4,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::num::NonZeroU32;
 
 use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
@@ -31,7 +30,7 @@ struct Refresher<'a> {
     warnings: LogLimit<String>,
 }
 
-pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> Infallible {
+pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
     let refresher = Refresher { cluster, state, rate_limit, warnings: LogLimit::default() };
 

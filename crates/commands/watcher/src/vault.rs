@@ -4,7 +4,6 @@
 mod tests;
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
@@ -102,7 +101,7 @@ impl<'a> Session<'a> {
         Answers { address, namespace: self.vault.namespace().to_owned(), ..Answers::default() }
     }
 
-    pub(super) async fn follow(mut self, state: &RefCell<State>) -> Infallible {
+    pub(super) async fn follow(mut self, state: &RefCell<State>) -> ! {
         let mut pause = RETRY_MIN;
 
         loop {

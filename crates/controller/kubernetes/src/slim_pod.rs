@@ -311,7 +311,7 @@ fn target(name: &str, spec: &Spec, status: &Status) -> Target {
     let status_of = |name: &str| status.init_container_statuses.iter().flatten().find(|status| status.name == name);
     let container = &init[place];
     let of_it = status_of(name);
-    let mut status = of_it.map(container_status).unwrap_or_default();
+    let mut status = of_it.map_or_default(container_status);
 
     // Init containers run in order: this one succeeded before an earlier one was started again, so it will run again.
     let runs_again = |before: &Container| !before.is_sidecar() && status_of(&before.name).is_some_and(is_unfinished);

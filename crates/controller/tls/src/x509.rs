@@ -49,7 +49,7 @@ impl Fingerprint {
             .filter(|&c| c != ':')
             .map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok()))
             .collect::<Option<_>>()?;
-        let bytes: Vec<u8> = digits.chunks_exact(2).map(|pair| pair[0] << 4 | pair[1]).collect();
+        let bytes: Vec<u8> = digits.as_chunks::<2>().0.iter().map(|pair| pair[0] << 4 | pair[1]).collect();
         if digits.len() == 64 { bytes.try_into().ok().map(Self) } else { None }
     }
 }

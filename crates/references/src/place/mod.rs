@@ -121,7 +121,7 @@ impl Outline {
             let is_named = is_named || encoding == Some(Encoding::Json);
             let spans = by_format
                 .entry((format.map(Encoding::name), is_named))
-                .or_insert_with(|| format.map(|format| formats::spans(format, text, is_named)).unwrap_or_default());
+                .or_insert_with(|| format.map_or_default(|format| formats::spans(format, text, is_named)));
 
             let known = span_at(spans, offset);
             let span = known.or(span_at(&fallback, offset)).expect("each reference is in a span of the fallback");

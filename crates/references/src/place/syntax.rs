@@ -62,7 +62,7 @@ impl Syntax {
         let text = match *self {
             Self::Whole | Self::Plain => as_it_is(true),
             Self::Comment => as_it_is(stays_in_comment(value)),
-            Self::HereDocument => Some(shell(value)).filter(|_| !value.contains(['"', '\n'])),
+            Self::HereDocument => (!value.contains(['"', '\n'])).then(|| shell(value)),
             Self::Unknown(unknown) => Some(unknown.write(value, edges).ok_or(Refusal::UnknownFormat)?),
             Self::Escaped(encoding) => {
                 return Ok(Written {

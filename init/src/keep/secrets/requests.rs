@@ -174,7 +174,7 @@ impl Shared {
     fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<(), ExitError> {
         self.histories.note_reads(&self.volumes);
         if self.volumes.update(&[(id, values)])? {
-            let version = values.version.map(|version| format!(" to version {}", version.number)).unwrap_or_default();
+            let version = values.version.map_or_default(|version| format!(" to version {}", version.number));
             log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
 

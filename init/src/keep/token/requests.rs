@@ -176,7 +176,7 @@ pub(crate) fn classify(error: &VaultError) -> Answer {
 pub(crate) async fn log_in(login: Arc<ServiceAccountLogin>, limit: Duration) -> Result<Event, ExitError> {
     let (failure, retry_after) = match login.once(Instant::now() + limit).await {
         Ok(_) => return Ok(Event::CallEnded { retry_after: Duration::ZERO }),
-        Err(LoginError::Unavailable(failure, error)) => (failure, error.retry_after()),
+        Err(LoginError::Unavailable(failure, error)) => (*failure, error.retry_after()),
         Err(LoginError::Denied(failure)) => (failure, None),
         Err(LoginError::Failed(failure)) if failure.cause == Cause::Login => (failure, None),
         // A restart checks the directory.

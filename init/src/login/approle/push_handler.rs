@@ -69,7 +69,7 @@ impl PushHandler {
         let outcome = match self.process_with_named_vault(push).await {
             Ok(()) => PushOutcome {
                 status: answer::DONE,
-                body: push.attempt.as_deref().map(attempt_body).unwrap_or_default(),
+                body: push.attempt.as_deref().map_or_default(attempt_body),
                 retry_after: None,
                 result: PushResult::Accepted { attempt: push.attempt.clone() },
                 failure: None,

@@ -3,7 +3,6 @@
 //! Each connection serves one push and closes after the answer. The process can therefore wait until the answer to
 //! the accepted push is delivered.
 
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -157,7 +156,7 @@ async fn at(instant: Option<Instant>) {
 /// Calls the controller again and again. These pushes share the slot with all others, so only one is accepted.
 async fn run_calls(state: Arc<State>, mut wait: Duration) {
     let Some(identity) = state.identity() else { return };
-    for failures in 0.. {
+    for failures in 0..u32::MAX {
         tokio::time::sleep(wait).await;
 
         // The call would get a secret_id in vain, and the pod has only three of those in a minute.
@@ -214,7 +213,7 @@ async fn serve_requests(state: &Arc<State>, id: u64, stream: Box<dyn Stream>, pe
     let service = service_fn(|request| {
         let state = Arc::clone(state);
         let last = Arc::clone(&last);
-        Box::pin(async move { Ok::<_, Infallible>(state.answer(request, id, peer, &last).await) })
+        Box::pin(async move { Ok::<_, !>(state.answer(request, id, peer, &last).await) })
     });
 
     let mut connection = http1::Builder::new()
@@ -331,7 +330,7 @@ impl State {
             Admission::Admitted => {}
             Admission::Busy => return response(answer::BUSY, "Another push is being processed.".to_owned()),
             Admission::DoneEarlier { attempt } => {
-                return response(answer::DONE_EARLIER, attempt.as_deref().map(attempt_body).unwrap_or_default());
+                return response(answer::DONE_EARLIER, attempt.as_deref().map_or_default(attempt_body));
             }
             Admission::Ending { why } => return response(answer::NO_PUSH_CAN_MEND, why),
         }

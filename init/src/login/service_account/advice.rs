@@ -17,7 +17,7 @@ const KEYS_UNREACHABLE: [&str; 2] = ["fetching keys", "error getting keyset"];
 
 pub(crate) enum LoginError {
     /// Another try may work. The failure has the message.
-    Unavailable(ExitError, VaultError),
+    Unavailable(Box<ExitError>, VaultError),
     /// The cause may be that Vault cannot reach the API server for a moment.
     Denied(ExitError),
     Failed(ExitError),
@@ -77,12 +77,12 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
             failure(
                 "Give the pod the CA of Vault's certificate: the chart's vault.caCert or serviceAccountLogin.caConfigMap, or \
              VAULT_CACERT. Also check the name in the address, and the node's clock.",
-            ),
+            ).into(),
             error,
         ),
         VaultError::Permanent(_) => LoginError::Failed(failure(error.remedy().unwrap_or_default())),
         VaultError::Unavailable { .. } | VaultError::Redirected(_) | VaultError::NotFromVault { .. } => {
-            LoginError::Unavailable(failure(error.remedy().unwrap_or_default()), error)
+            LoginError::Unavailable(failure(error.remedy().unwrap_or_default()).into(), error)
         }
         VaultError::Unreachable(_) | VaultError::Timeout(_) => {
             let remedy = format!(
@@ -90,7 +90,7 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
                  hang, Vault cannot reach the API server: see kubernetes_host in `vault read auth/{}/config`.",
                 login.mount
             );
-            LoginError::Unavailable(failure(&remedy), error)
+            LoginError::Unavailable(failure(&remedy).into(), error)
         }
     }
 }

@@ -50,7 +50,7 @@ impl ServiceAccountLogin {
                 (Err(LoginError::Unavailable(_, error @ VaultError::Timeout(_))), Some(earlier)) => {
                     (earlier, retries.wait_after(&error))
                 }
-                (Err(LoginError::Unavailable(failure, error)), _) => (failure, retries.wait_after(&error)),
+                (Err(LoginError::Unavailable(failure, error)), _) => (*failure, retries.wait_after(&error)),
             };
             let Some(wait) = wait else { return Err(failure) };
 

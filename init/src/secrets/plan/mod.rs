@@ -169,7 +169,7 @@ impl Plan {
 
     /// Returns `PATH#KEY`.
     pub(super) fn reference(&self, entry: &Entry) -> String {
-        let key = entry.key.as_ref().map(|key| format!("#{}", encode(key))).unwrap_or_default();
+        let key = entry.key.as_ref().map_or_default(|key| format!("#{}", encode(key)));
 
         format!("{}{key}", self.sources[entry.source])
     }

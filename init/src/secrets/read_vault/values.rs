@@ -49,7 +49,7 @@ impl Values {
     /// For an issued certificate. TLS servers read a chain as PEM and not as a JSON list, and most of them expect it in
     /// one file with the certificate.
     pub(crate) fn add_chains(&mut self) {
-        let issuers = self.keys.get("ca_chain").map(|list| json::strings(&list)).unwrap_or_default();
+        let issuers = self.keys.get("ca_chain").map_or_default(|list| json::strings(&list));
         let chain: Vec<&str> = issuers.iter().flat_map(|pem| [pem.trim_end(), "\n"]).collect();
         let chain = chain.concat();
         if let Some(certificate) = self.keys.get("certificate") {

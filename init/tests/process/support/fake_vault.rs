@@ -1,6 +1,5 @@
 //! A Vault server with scripted answers.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -57,9 +56,9 @@ struct UnfinishedBody(Option<Bytes>);
 
 impl Body for UnfinishedBody {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         self.0.take().map_or(Poll::Pending, |start| Poll::Ready(Some(Ok(Frame::data(start)))))
     }
 }
@@ -262,8 +261,7 @@ async fn answer(
     connection: usize,
     shared: Arc<Shared>,
 ) -> Result<Response<Either<Full<Bytes>, UnfinishedBody>>, &'static str> {
-    let header =
-        |name: &str| request.headers().get(name).map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default();
+    let header = |name: &str| request.headers().get(name).map_or_default(|value| value.to_str().unwrap().to_owned());
     let mut seen = Seen {
         connection,
         method: request.method().to_string(),
@@ -298,7 +296,7 @@ async fn answer(
         response
     };
 
-    let never = std::future::pending::<Infallible>();
+    let never = std::future::pending::<!>();
     let answer = match (shared.script)(&path, before) {
         Answer::WhenReleased => Answer::Held(Box::new(good(&path))),
         answer => answer,

@@ -302,7 +302,7 @@ impl Environment {
                 if breaks {
                     self.cover("answer to a push lost");
                 }
-                self.work(id, attempt, secret, Some(answer).filter(|_| !breaks));
+                self.work(id, attempt, secret, (!breaks).then_some(answer));
             }
             Taken::AnswerAndWork(reply) => {
                 // It may exit before the answer is sent.

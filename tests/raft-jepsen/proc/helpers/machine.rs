@@ -28,7 +28,7 @@ pub(crate) fn stateful_set(cluster: &Cluster) -> Result<Value> {
         std::fs::create_dir_all(folder(cluster)?)?;
         let source = repository().join("tests/raft-jepsen/proc/helpers/machine.c");
         let compiled = Command::new("cc")
-            .args(["-O2", "-shared", "-fPIC"])
+            .args(["-std=gnu2x", "-O2", "-shared", "-fPIC"])
             .arg(&source)
             .args(["-ldl", "-o"])
             .arg(library)

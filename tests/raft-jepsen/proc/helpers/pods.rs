@@ -181,7 +181,7 @@ impl Pods {
         sleep(LINGER).await;
 
         let pushes = receiver.pushes();
-        let attempt = pushes.get(takes).map(Push::attempt).unwrap_or_default();
+        let attempt = pushes.get(takes).map_or_default(Push::attempt);
         let message = if kind == Kind::Go { String::new() } else { format!("attempt={attempt}") };
         let exit = || fake_pods::set_init_terminated(&self.client, &pod, &id, 0, &message);
         served.retried(&name, "to exit", exit).await;

@@ -11,7 +11,7 @@ use super::progress;
 use super::table::Version;
 
 /// The Go version in the modules' go.mod.
-const GO_AT_LEAST: (u32, u32) = (1, 26);
+const GO_AT_LEAST: (u32, u32) = (1, 27);
 
 /// A binary that contains several programs, like busybox.
 pub(super) struct Module {
@@ -91,10 +91,10 @@ pub(super) fn build(name: &str, version: Version, work: &Path, output: &Path) ->
 
 fn check_go() -> Result<()> {
     let output = Command::new("go").args(["env", "GOVERSION"]).current_dir("/").output();
-    let version = output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default();
+    let version = output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
     ensure!(
         parse_go_version(&version).is_some_and(|version| version >= GO_AT_LEAST),
-        "Go 1.26 or later is needed to build it (found: {}): install it from https://go.dev/dl/",
+        "Go 1.27 or later is needed to build it (found: {}): install it from https://go.dev/dl/",
         if version.is_empty() { "none" } else { &version }
     );
     Ok(())

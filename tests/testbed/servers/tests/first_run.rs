@@ -142,7 +142,7 @@ for name in kube-apiserver kube-controller-manager kube-scheduler kubectl etcd h
     /bin/chmod +x "$prefix/bin/$name"
 done"#;
 const NO_NETWORK: (&str, &str) = ("curl", "echo 'curl: (6) Could not resolve host' >&2; exit 6");
-const GO: (&str, &str) = ("go", "echo go1.26.0");
+const GO: (&str, &str) = ("go", "echo go1.27.0");
 
 #[test]
 fn prebuilt_is_the_newest_that_needs_no_compiler() {

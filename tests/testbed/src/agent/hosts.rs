@@ -61,8 +61,7 @@ impl Names {
         }
 
         for (ip, name) in self.slices.values().flatten() {
-            let short =
-                name.strip_suffix(&format!(".{namespace}")).map(|short| format!(" {short}")).unwrap_or_default();
+            let short = name.strip_suffix(&format!(".{namespace}")).map_or_default(|short| format!(" {short}"));
             text.push_str(&format!("{ip} {name}.svc.{DOMAIN} {name}.svc {name}{short}\n"));
         }
 

@@ -96,7 +96,7 @@ fn read_launch(path: &Path) -> Result<Launch> {
     serde_json::from_slice(&text).with_context(|| format!("cannot decode {}", path.display()))
 }
 
-fn start(launch: &Launch) -> Result<std::convert::Infallible> {
+fn start(launch: &Launch) -> Result<!> {
     setsid().context("cannot start a session")?;
     if let Some(name) = &launch.network {
         let path = Path::new("/run/netns").join(name);

@@ -129,7 +129,7 @@ fn check(value: &Value, path: &str, known: &[&str], found: &mut Vec<String>) {
 }
 
 fn items<'a>(value: &'a Value, path: &str, key: &str) -> Vec<(String, &'a Value)> {
-    let list = value[key].as_array().map(Vec::as_slice).unwrap_or_default();
+    let list = value[key].as_array().map_or_default(Vec::as_slice);
     list.iter().enumerate().map(|(index, item)| (format!("{path}.{key}[{index}]"), item)).collect()
 }
 

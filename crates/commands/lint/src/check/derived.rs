@@ -91,9 +91,7 @@ pub(super) fn check(
 
     for (_, cost, location) in &hashes {
         if !candidates.required.reserve(*cost) {
-            return Err(InputError::TooManyHashes(
-                location.object.as_ref().map(ToString::to_string).unwrap_or_default(),
-            ));
+            return Err(InputError::TooManyHashes(location.object.as_ref().map_or_default(ToString::to_string)));
         }
     }
     for (hash, cost, location) in hashes {

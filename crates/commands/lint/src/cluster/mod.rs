@@ -106,7 +106,7 @@ fn severity_in_cluster(finding: &Finding, flags: &Flags) -> Option<Severity> {
 
 fn add_reports(snapshot: &Snapshot, findings: &mut Findings) {
     for (workload, verdict) in &snapshot.reports {
-        let remedy = verdict.advice.map(verdicts::Advice::text).unwrap_or_default();
+        let remedy = verdict.advice.map_or_default(verdicts::Advice::text);
 
         findings.add(Location::in_cluster(workload.clone(), "its pods"), message::reported(&verdict.detail, remedy));
     }

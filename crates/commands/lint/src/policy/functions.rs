@@ -122,7 +122,7 @@ pub(super) fn parse_quantity(text: &str) -> Option<f64> {
 
 /// The first argument is the list.
 fn items<'a, 'v>(args: &'a [CowVal<'_, 'v>]) -> std::slice::Iter<'a, Box<dyn Val + 'v>> {
-    args[0].downcast_ref::<CelList<'v>>().map(CelList::inner).unwrap_or_default().iter()
+    args[0].downcast_ref::<CelList<'v>>().map_or_default(CelList::inner).iter()
 }
 
 fn reduce<'b, 'v>(args: &[CowVal<'b, 'v>], combine: fn(i64, i64) -> i64) -> Outcome<'b, 'v> {

@@ -29,7 +29,7 @@ impl Request {
             entries.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
         };
 
-        let mut spec = Json::Object(pod.node.at(&["spec"]).map(fields).unwrap_or_default());
+        let mut spec = Json::Object(pod.node.at(&["spec"]).map_or_default(fields));
         if spec["dnsPolicy"].is_null() {
             spec["dnsPolicy"] = json!("ClusterFirst");
         }

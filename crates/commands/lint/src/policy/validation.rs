@@ -58,5 +58,5 @@ fn request(holder: &Json, resource: &str) -> Option<f64> {
 }
 
 fn items(list: &Json) -> &[Json] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
+    list.as_array().map_or_default(Vec::as_slice)
 }

@@ -54,7 +54,7 @@ fn first_error(text: &str) -> Option<(usize, ScanError)> {
     let mut document = 0;
     for event in Parser::new_from_str_with_options(text, options! { emit_comments: false }) {
         match event {
-            Ok((Event::DocumentStart(true, ..), span)) => document = span.byte_range()?.start,
+            Ok((Event::DocumentStart { explicit: true, .. }, span)) => document = span.byte_range()?.start,
             Ok(_) => {}
             Err(error) => return Some((document, error)),
         }

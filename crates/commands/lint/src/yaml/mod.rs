@@ -135,7 +135,7 @@ impl Node {
     }
 
     pub(crate) fn items_at(&self, path: &[&str]) -> &[Self] {
-        self.at(path).map(Self::items).unwrap_or_default()
+        self.at(path).map_or_default(Self::items)
     }
 
     pub(crate) fn is_true_at(&self, path: &[&str]) -> bool {

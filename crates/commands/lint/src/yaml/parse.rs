@@ -98,9 +98,9 @@ impl<'a> Builder<'a> {
         let mut comments_start = self.offset;
         loop {
             match self.next()? {
-                Event::StreamEnd => return Ok(()),
-                Event::DocumentStart(true, ..) => comments_start = self.span.end,
-                Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
+                Event::StreamEnd { .. } => return Ok(()),
+                Event::DocumentStart { explicit: true, .. } => comments_start = self.span.end,
+                Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. } => {}
                 first => {
                     self.is_simple = true;
                     let before = *self.used;
@@ -151,15 +151,19 @@ impl<'a> Builder<'a> {
         self.count(Budget { nodes: 1, bytes: 0 }, depth)?;
 
         let (value, anchor) = match first {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id, tag, .. } => {
                 self.count(Budget { nodes: 0, bytes: text.len() }, depth)?;
-                let mut scalar = Scalar::new(text, Some(self.input), style == ScalarStyle::Plain);
+                let mut scalar = Scalar::new(text, Some(self.input), matches!(style, ScalarStyle::Plain { .. }));
                 scalar.tag = tag.map(|tag| format!("{}{}", tag.handle(), tag.suffix()).into());
-                (Value::Scalar(scalar), anchor)
+                (Value::Scalar(scalar), anchor_id)
             }
-            Event::SequenceStart(style, anchor, _) => (Value::List(self.items(depth)?.into(), style.into()), anchor),
-            Event::MappingStart(style, anchor, _) => (Value::Map(self.pairs(depth)?.into(), style.into()), anchor),
-            Event::Alias(anchor) => (self.alias(anchor, depth)?, 0),
+            Event::SequenceStart { style, anchor_id, .. } => {
+                (Value::List(self.items(depth)?.into(), style.into()), anchor_id)
+            }
+            Event::MappingStart { style, anchor_id, .. } => {
+                (Value::Map(self.pairs(depth)?.into(), style.into()), anchor_id)
+            }
+            Event::Alias { anchor_id, .. } => (self.alias(anchor_id, depth)?, 0),
             _ => return Err(Problem::Syntax("a value is missing".to_owned())),
         };
 
@@ -185,7 +189,7 @@ impl<'a> Builder<'a> {
         let mut items = Vec::new();
         loop {
             match self.next()? {
-                Event::SequenceEnd => return Ok(items),
+                Event::SequenceEnd { .. } => return Ok(items),
                 first => items.push(self.node(first, depth + 1)?),
             }
         }
@@ -196,7 +200,7 @@ impl<'a> Builder<'a> {
         let mut merged = Vec::new();
         loop {
             let key = match self.next()? {
-                Event::MappingEnd => return Ok(with_merged(pairs, &merged)),
+                Event::MappingEnd { .. } => return Ok(with_merged(pairs, &merged)),
                 first => self.node(first, depth + 1)?,
             };
             let Value::Scalar(name) = &key.value else { return Err(Problem::Key) };

@@ -31,7 +31,7 @@ fn inline(node: &Node, column: usize) -> String {
         Value::List(..) => "[]".to_owned(),
         Value::Map(..) => "{}".to_owned(),
         Value::Scalar(scalar) => {
-            let tag = scalar.tag.as_ref().map(|tag| format!("!<{tag}> ")).unwrap_or_default();
+            let tag = scalar.tag.as_ref().map_or_default(|tag| format!("!<{tag}> "));
             tag + &literal(scalar.text(), column).unwrap_or_else(|| one_line(scalar))
         }
     }

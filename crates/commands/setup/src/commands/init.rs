@@ -77,7 +77,7 @@ pub(crate) async fn run(flags: &Init, namespace: Option<&str>, report: &mut Repo
     let mut start = Start::decide(flags, namespace, old.as_ref(), &path, &mut session).await?;
 
     // The first plan has all steps, so that all permissions are checked before the first change.
-    let old_text = old.map(|old| old.text).unwrap_or_default();
+    let old_text = old.map_or_default(|old| old.text);
     let mut plan = session.decide(|seen| start.plan(seen)).await?;
     if start.text()? != old_text {
         plan.add(FILE, format!("write {path}"), Action::WriteFile);

@@ -240,8 +240,7 @@ impl Planner<'_> {
         }
 
         // A pipeline's token need not see entities.
-        let accessor =
-            self.seen.auth_mount(self.file.name())?.map(|mount| text(&mount["accessor"])).unwrap_or_default();
+        let accessor = self.seen.auth_mount(self.file.name())?.map_or_default(|mount| text(&mount["accessor"]));
         if self
             .seen
             .entity(accessor, role_id)

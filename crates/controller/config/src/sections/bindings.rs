@@ -158,7 +158,7 @@ impl Reader {
             Ok(parsed) => parsed,
             Err(error) => {
                 let (line, what) = text::pasted_artifact(file.yaml, error.line.unwrap_or(usize::MAX)).unzip();
-                let line = line.or(error.line).map(|line| format!(":{line}")).unwrap_or_default();
+                let line = line.or(error.line).map_or_default(|line| format!(":{line}"));
                 self.problems.push(format!("{name}{line}: {}", what.unwrap_or(error.what)));
                 return;
             }
@@ -248,8 +248,8 @@ impl Reader {
         let namespaces = patterns("namespaces", is_of_a_label, namespaces);
         let service_accounts = patterns("serviceAccounts", |c| c == '.' || is_of_a_label(c), service_accounts);
 
-        let limits = find("secretID").map(|child| self.limits(file, child, &name)).unwrap_or_default();
-        let namespace_labels = find("namespaceLabels").map(|child| self.labels(file, child)).unwrap_or_default();
+        let limits = find("secretID").map_or_default(|child| self.limits(file, child, &name));
+        let namespace_labels = find("namespaceLabels").map_or_default(|child| self.labels(file, child));
         let authenticated = find("authenticated").is_some_and(|child| self.flag(file, "authenticated", child));
 
         if self.problems.len() == before {

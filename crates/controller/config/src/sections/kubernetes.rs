@@ -44,7 +44,7 @@ pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Kubern
 /// A list of `key=value`, not a mapping: the keys of this file ignore case and are split at dots.
 fn labels(section: &Section<'_>, name: &str, cx: &mut Context<'_>) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
-    for item in section.list(name, cx).map(|list| list.value).unwrap_or_default() {
+    for item in section.list(name, cx).map_or_default(|list| list.value) {
         let problem = match item.value.split_once('=') {
             None => "must be a label in the form key=value, such as example.com/team=platform".to_owned(),
             Some((key, _)) if !is_label_key(key) => {

@@ -17,7 +17,7 @@ pub struct AcceptedRisks {
 }
 
 pub(crate) fn read(root: &Section<'_>, cx: &mut Context<'_>) -> AcceptedRisks {
-    let mut risks = root.list("acceptRisks", cx).map(|list| list.value).unwrap_or_default();
+    let mut risks = root.list("acceptRisks", cx).map_or_default(|list| list.value);
     for name in cx.variable(VARIABLE).unwrap_or_default().split(',').map(str::trim).filter(|name| !name.is_empty()) {
         risks.push(Located { value: name.to_owned(), location: Location::absent(VARIABLE) });
     }

@@ -224,7 +224,7 @@ fn read_roots(section: &Section<'_>, cx: &mut Context<'_>) -> Option<Ca> {
         cx.problem(&pin, "pins nothing: set a fingerprint, or remove the key");
     }
 
-    let fingerprints = pins.map(|pins| read_fingerprints(&pins.value, cx)).unwrap_or_default();
+    let fingerprints = pins.map_or_default(|pins| read_fingerprints(&pins.value, cx));
     match (backends, file) {
         (Some(backends), _) => Some(Ca::Pki { mounts: mounts(&backends.value, cx), fingerprints }),
         (None, Some(file)) => {

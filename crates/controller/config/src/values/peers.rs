@@ -55,7 +55,7 @@ impl fmt::Display for PeerAddr {
 
 pub(crate) fn read(section: &Section<'_>, cx: &mut Context<'_>) -> Vec<PeerAddr> {
     let mut peers = Vec::new();
-    for setting in section.list("peers", cx).map(|setting| setting.value).unwrap_or_default() {
+    for setting in section.list("peers", cx).map_or_default(|setting| setting.value) {
         match PeerAddr::parse(setting.value.trim()) {
             Some((_, Some(port))) if port != RAFT_PORT => {
                 cx.problem(

@@ -129,9 +129,7 @@ impl<'n> Section<'n> {
         let location = self.location(name);
         let items = match &self.find(name)?.value {
             Value::Null => Vec::new(),
-            Value::Text(text) => {
-                scalar(text, location.clone(), cx).map(|setting| split_at_commas(&setting)).unwrap_or_default()
-            }
+            Value::Text(text) => scalar(text, location.clone(), cx).map_or_default(|setting| split_at_commas(&setting)),
             Value::List(nodes) => {
                 nodes.iter().enumerate().filter_map(|(index, node)| self.item(name, index, node, cx)).collect()
             }

@@ -3,7 +3,6 @@
 //!
 //! A client without a valid token causes no request for a pod, and none to Vault or the ledger.
 
-use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -104,7 +103,7 @@ impl CallListener {
         let service = service_fn(|request| async {
             // The oldest connection is the one that is almost served, so a new one must not close it.
             slot.leave();
-            Ok::<_, Infallible>(self.answer(request, from, &admitted).await)
+            Ok::<_, !>(self.answer(request, from, &admitted).await)
         });
 
         let mut builder = http1::Builder::new();

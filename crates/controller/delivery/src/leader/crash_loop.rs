@@ -29,7 +29,7 @@ impl CrashLoop {
     }
 
     pub(super) fn remaining(&self) -> Duration {
-        self.until.map(|until| until.saturating_duration_since(Instant::now())).unwrap_or_default()
+        self.until.map_or_default(|until| until.saturating_duration_since(Instant::now()))
     }
 
     /// A start without an `issued` `secret_id`, for example while Vault was down, does not count: otherwise an init

@@ -154,7 +154,7 @@ impl Instance {
     }
 
     pub(super) fn end(self, outcome: StartOutcome, backlog: &mut Backlog) {
-        backlog.add_ended(self.key, outcome, self.progress.map(|progress| progress.tokens).unwrap_or_default());
+        backlog.add_ended(self.key, outcome, self.progress.map_or_default(|progress| progress.tokens));
     }
 
     pub(super) fn liveness_check_after(&self) -> Duration {
@@ -249,7 +249,7 @@ impl Instance {
                 // Vault's error was just announced.
                 self.blocked |= matches!(end, AttemptEnd::Vault(_));
                 let until = self.blocked_until(&pod.reference, ctx);
-                Some(until.map(|until| until.saturating_duration_since(Instant::now())).unwrap_or_default())
+                Some(until.map_or_default(|until| until.saturating_duration_since(Instant::now())))
             }
             AttemptEnd::LedgerFull | AttemptEnd::NotLeading => Some(LEDGER_PAUSE),
         };

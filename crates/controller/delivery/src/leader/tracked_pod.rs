@@ -285,7 +285,7 @@ impl TrackedPod {
     }
 
     pub(super) fn describe(&self, addresses: &Addresses, ctx: &Context, backlog: &Backlog) -> Work {
-        let work = self.instance.as_ref().map(|instance| instance.describe(ctx)).unwrap_or_default();
+        let work = self.instance.as_ref().map_or_default(|instance| instance.describe(ctx));
         let waits = work.stage == Some(Stage::Waiting) && !self.has_worker;
         Work {
             in_progress: self.has_worker,

@@ -233,10 +233,10 @@ fn later_commands_do_not_change_a_clone() {
     ledger.apply(&claim(2, "a", 1, 1), Term(1));
 
     let clone = ledger.clone();
-    let encoded = postcard::to_stdvec(&clone).unwrap();
+    let encoded = postcard::to_vec(&clone).unwrap();
     ledger.apply(&issued(1, "a", 1, 2), Term(1));
     ledger.apply(&outcome(2, "a", Verdict::NeverSent, true, 3), Term(1));
-    assert_eq!(postcard::to_stdvec(&clone).unwrap(), encoded);
+    assert_eq!(postcard::to_vec(&clone).unwrap(), encoded);
     assert_ne!(clone, ledger);
     assert_eq!(postcard::from_bytes::<Ledger>(&encoded).unwrap(), clone);
 }

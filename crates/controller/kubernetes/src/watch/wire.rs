@@ -171,7 +171,7 @@ impl PodApi {
 
         let seconds = head.headers.get(http::header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
         let body = timeout(ANSWER_LIMIT, Limited::new(body, ERROR_BYTES).collect()).await;
-        let body = body.ok().and_then(Result::ok).map(http_body_util::Collected::to_bytes).unwrap_or_default();
+        let body = body.ok().and_then(Result::ok).map_or_default(http_body_util::Collected::to_bytes);
         let status: Status = serde_json::from_slice(&body).unwrap_or_default();
         Err(WatchError::from_status(
             head.status.as_u16(),

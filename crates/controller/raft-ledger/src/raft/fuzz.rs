@@ -36,8 +36,8 @@ fn frame() {
 
 /// What one replica has decoded, it can pass on or store without a change.
 fn survives_round_trip<T: Serialize + DeserializeOwned>(value: &T) {
-    let encoded = postcard::to_stdvec(value).unwrap();
-    assert_eq!(postcard::to_stdvec(&postcard::from_bytes::<T>(&encoded).unwrap()).unwrap(), encoded);
+    let encoded = postcard::to_vec(value).unwrap();
+    assert_eq!(postcard::to_vec(&postcard::from_bytes::<T>(&encoded).unwrap()).unwrap(), encoded);
 }
 
 #[test]

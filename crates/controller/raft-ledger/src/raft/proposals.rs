@@ -4,7 +4,6 @@
 //! is being committed. It is dropped if its caller has given up. A lost majority does not keep later callers from an
 //! answer.
 
-use std::convert::Infallible;
 use std::mem;
 use std::time::Duration;
 
@@ -81,7 +80,7 @@ impl Proposals {
     }
 
     /// Passes groups of proposals to `commit`, which answers them.
-    pub(super) async fn run<F: Future<Output = ()>>(&self, commit: impl Fn(Vec<Proposal>) -> F) -> Infallible {
+    pub(super) async fn run<F: Future<Output = ()>>(&self, commit: impl Fn(Vec<Proposal>) -> F) -> ! {
         let mut under_way = FuturesUnordered::new();
         loop {
             let group = tokio::select! {
@@ -107,7 +106,7 @@ impl Proposals {
     /// Waits for at least one proposal whose caller still waits.
     async fn next_group(&self) -> Vec<Proposal> {
         loop {
-            let mut group = self.waiting.lock().as_mut().map(mem::take).unwrap_or_default();
+            let mut group = self.waiting.lock().as_mut().map_or_default(mem::take);
             group.retain(|proposal| !proposal.answer.is_closed());
             if !group.is_empty() {
                 return group;
@@ -181,7 +180,7 @@ mod tests {
         });
 
         tokio::select! {
-            never = committing => match never {},
+            never = committing => never,
             done = work => done,
         }
     }
@@ -244,7 +243,7 @@ mod tests {
         };
 
         tokio::select! {
-            never = committing => match never {},
+            never = committing => never,
             _ = async { tokio::join!(proposals.propose(command(0)), later) } => {}
             () = tokio::time::sleep(2 * COMMIT_LIMIT) => {}
         }

@@ -1,7 +1,6 @@
 //! A node that takes part in a cluster: openraft on a store. Never start two on one store.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -227,7 +226,7 @@ impl Running {
         self.proposals.propose(command).await
     }
 
-    pub(super) async fn run_proposals(&self) -> Infallible {
+    pub(super) async fn run_proposals(&self) -> ! {
         self.proposals.run(|batch| proposals::commit(&self.raft, batch)).await
     }
 

@@ -291,9 +291,9 @@ impl Service {
             why = watch_raft(running.clone(), store.clone()) => Err(Error::Raft(why)),
             end = membership.run(&mut self.recoveries) => Ok(end),
             // Not in a separate task: if it panics, this node must not continue with a paused timer.
-            never = pauses::run(&running, timings) => match never {},
-            never = running.run_proposals() => match never {},
-            never = running.hand_over_while_stopping() => match never {},
+            never = pauses::run(&running, timings) => never,
+            never = running.run_proposals() => never,
+            never = running.hand_over_while_stopping() => never,
             // These tasks end only with Raft, or with a panic.
             Some(Err(died)) = tasks.join_next() => Err(died.into()),
             () = early_elections => Err(Error::Raft("the peers' port is closed".to_owned())),

@@ -6,6 +6,7 @@
 //! Postcard stores no field names, so a released type must never change. Use an enum, and add new variants at the end.
 //! A record has the oldest format that can hold it, so an upgrade rewrites nothing.
 
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -18,7 +19,7 @@ const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
 #[error("a record cannot be encoded")]
-pub struct EncodeError(#[source] postcard::Error);
+pub struct EncodeError(#[source] SerializerError<!, !>);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
@@ -37,7 +38,7 @@ pub enum DecodeError {
     Content {
         location: String,
         #[source]
-        cause: postcard::Error,
+        cause: DeserializerError<UnexpectedEnd, !>,
     },
     #[error("{location} cannot be decoded: {extra} bytes follow its value")]
     Extra { location: String, extra: usize },
@@ -50,7 +51,8 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeError> 
 
 /// Like [`encode`], for a value that older formats do not have.
 pub fn encode_as<T: Serialize + ?Sized>(format: Format, value: &T) -> Result<Vec<u8>, EncodeError> {
-    let mut bytes = postcard::to_extend(value, vec![format.0]).map_err(EncodeError)?;
+    let mut bytes = vec![format.0];
+    postcard::to_extend(value, &mut bytes).map_err(EncodeError)?;
     let checksum = crc32fast::hash(&bytes);
     bytes.extend_from_slice(&checksum.to_le_bytes());
     Ok(bytes)

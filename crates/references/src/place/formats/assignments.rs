@@ -31,7 +31,7 @@ pub(super) fn spans(text: &str, format: Encoding) -> Vec<Span> {
         let (quotes, content) = match in_quotes(value, format) {
             Ok(found) => found,
             Err(quote) => {
-                open_quote = Some(quote).filter(|_| format == Encoding::Dotenv);
+                open_quote = (format == Encoding::Dotenv).then_some(quote);
                 continue;
             }
         };

@@ -177,7 +177,7 @@ impl PodTask {
         let name = record.name.clone();
         self.live[index] = Some(RunningContainer { start, pid, probes: self.spawn_probes(index, start, pid) });
         self.context.note(&self.uid, |entry| {
-            let logs = entry.containers.remove(&name).map(|entry| entry.logs).unwrap_or_default();
+            let logs = entry.containers.remove(&name).map_or_default(|entry| entry.logs);
             let logs = logs.into_iter().chain([files.log.clone()]).collect();
             entry.containers.insert(name, ContainerEntry { pid: Some(pid), id: id.clone(), logs });
         });

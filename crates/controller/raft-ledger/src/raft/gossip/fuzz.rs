@@ -33,7 +33,7 @@ fn packets() {
     let for_me = swims[1].take_outgoing().into_iter().filter(|(to, _)| *to == me.identity);
     let payloads = for_me.map(|(_, bytes)| Payload::Swim(bytes)).chain([Payload::Leaving(peer.identity)]);
     let seeds: Vec<_> =
-        payloads.map(|payload| postcard::to_stdvec(&packet(peer, me.identity, payload)).unwrap()).collect();
+        payloads.map(|payload| postcard::to_vec(&packet(peer, me.identity, payload)).unwrap()).collect();
 
     fuzzing::bytes(&seeds, |body| {
         let received: Packet = postcard::from_bytes(body).ok().filter(|_| body.len() <= MAX_FRAME)?;
@@ -48,7 +48,7 @@ fn packets() {
         for (identity, bytes) in swim.take_outgoing() {
             let sent = packet(me, identity, Payload::Swim(bytes));
             assert_eq!(Hello { identity, ..me }.check_packet(&me, &sent), Ok(()));
-            assert!(postcard::to_stdvec(&sent).unwrap().len() <= MAX_FRAME);
+            assert!(postcard::to_vec(&sent).unwrap().len() <= MAX_FRAME);
         }
         Some(())
     });

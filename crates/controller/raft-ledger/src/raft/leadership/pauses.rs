@@ -1,7 +1,6 @@
 //! Pauses openraft's timers where another replica should lead: the heartbeats of a leader without a quorum, and the
 //! elections of a replica that is stopping.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -23,14 +22,14 @@ const STOPPING_DELAY: u32 = 3;
 const PHASE: u32 = 4;
 
 /// Never ends: other tasks notice that Raft has stopped, and report the cause.
-pub(crate) async fn run(running: &Running, timings: Timings) -> Infallible {
+pub(crate) async fn run(running: &Running, timings: Timings) -> ! {
     tokio::select! {
         never = pause_heartbeats(running, timings) => never,
         never = pause_elections(running, timings) => never,
     }
 }
 
-async fn pause_heartbeats(running: &Running, timings: Timings) -> Infallible {
+async fn pause_heartbeats(running: &Running, timings: Timings) -> ! {
     // On a leader, these change only with terms and members, unlike the metrics of the log.
     let mut server = running.raft.server_metrics();
     let switches = running.raft.runtime_config();
@@ -49,7 +48,7 @@ async fn pause_heartbeats(running: &Running, timings: Timings) -> Infallible {
         tokio::select! {
             () = sleep(wait), if until_pause.is_some() => {}
             changed = server.changed() => if changed.is_err() {
-                return pending().await;
+                pending::<!>().await;
             },
         }
     }
@@ -63,7 +62,7 @@ fn until_pause(without_quorum_for: Duration, election_max: Duration) -> Duration
     phase.saturating_sub(Duration::from_nanos_u128(in_cycle))
 }
 
-async fn pause_elections(running: &Running, timings: Timings) -> Infallible {
+async fn pause_elections(running: &Running, timings: Timings) -> ! {
     running.stops.cancelled().await;
     let silence_min = timings.election_min + timings.election_max * STOPPING_DELAY;
     let switches = running.raft.runtime_config();

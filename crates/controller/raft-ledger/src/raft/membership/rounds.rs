@@ -200,7 +200,7 @@ impl Rounds {
     }
 
     pub(crate) fn reasons(&self) -> Vec<String> {
-        self.waiting.0.as_ref().map(|(lines, _)| lines.clone()).unwrap_or_default()
+        self.waiting.0.as_ref().map_or_default(|(lines, _)| lines.clone())
     }
 }
 

@@ -3,7 +3,6 @@
 //!
 //! Elections stay enabled: if the other voters' logs are behind, only this node can win. It then hands over again.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -89,7 +88,7 @@ impl Running {
     }
 
     /// Once this node is stopping, hands over every leadership that it still has or gets.
-    pub(crate) async fn hand_over_while_stopping(&self) -> Infallible {
+    pub(crate) async fn hand_over_while_stopping(&self) -> ! {
         self.stops.cancelled().await;
         loop {
             // The caller that stops this node makes the first attempt itself.

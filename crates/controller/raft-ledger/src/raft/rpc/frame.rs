@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -35,7 +36,9 @@ pub enum FrameError {
     Format { found: Format, agreed: Format },
     /// The body is not valid for its format.
     #[error("a frame that cannot be decoded")]
-    Body(#[source] postcard::Error),
+    Body(#[source] DeserializerError<UnexpectedEnd, !>),
+    #[error("a frame that cannot be encoded")]
+    Value(#[source] SerializerError<!, !>),
 }
 
 impl FrameError {
@@ -47,7 +50,7 @@ impl FrameError {
             Self::Truncated => "truncated",
             Self::Oversized(_) => "oversized",
             Self::Format { .. } => "version",
-            Self::Body(_) => "undecodable",
+            Self::Body(_) | Self::Value(_) => "undecodable",
         }
     }
 }
@@ -101,7 +104,7 @@ fn cut_off(error: io::Error) -> FrameError {
 
 /// Writes and flushes one frame. Nothing is written if the body is too large.
 pub async fn write(connection: &mut Connection, value: &impl Serialize) -> Result<(), FrameError> {
-    let body = postcard::to_stdvec(value).map_err(FrameError::Body)?;
+    let body = postcard::to_vec(value).map_err(FrameError::Value)?;
     write_bytes(connection, &body).await
 }
 

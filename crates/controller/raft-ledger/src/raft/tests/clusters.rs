@@ -195,7 +195,7 @@ async fn disconnected_voter_elects_a_new_member() {
 
     let took_its_place = |sim: &Simulation| {
         let node = sim.replicas[&4].running();
-        let known = node.as_ref().map(|node| node.configuration()).unwrap_or_default();
+        let known = node.as_ref().map_or_default(|node| node.configuration());
         node.is_some_and(|node| node.is_voter()) && known.members.len() == 3 && known.outgoing.is_none()
     };
 
@@ -252,7 +252,7 @@ async fn successor_of_a_gone_pod_votes_at_once() {
 
     let replaced = |sim: &Simulation| {
         let leader = sim.leader().and_then(|n| sim.replicas[&n].running());
-        let voters = leader.map(|leader| leader.configuration().voters).unwrap_or_default();
+        let voters = leader.map_or_default(|leader| leader.configuration().voters);
         voters.len() == 3 && !voters.contains(&before)
     };
     sim.until("three live voters", replaced).await;
@@ -280,7 +280,7 @@ async fn persistent_members_can_all_move_to_new_addresses() {
     let addresses: BTreeSet<IpAddr> = [1, 2, 3].map(|n| sim.address_and_uid(n).0).into();
     let known = |sim: &Simulation| {
         let leader = sim.leader().and_then(|n| sim.replicas[&n].running());
-        let members = leader.map(|leader| leader.configuration().members).unwrap_or_default();
+        let members = leader.map_or_default(|leader| leader.configuration().members);
         members.values().map(|member| member.address).collect::<BTreeSet<_>>() == addresses
     };
     sim.until("a leader that knows all addresses", known).await;

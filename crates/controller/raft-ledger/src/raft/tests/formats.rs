@@ -53,7 +53,7 @@ pub(in crate::raft) struct Formats {
 
 impl Formats {
     pub(in crate::raft) fn check_message<T: Serialize + DeserializeOwned + Debug>(&mut self, name: &str, message: &T) {
-        self.check(name, &postcard::to_allocvec(message).unwrap());
+        self.check(name, &postcard::to_vec(message).unwrap());
         if let Some(bytes) = released().get(name) {
             let decoded: T = postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("{name}: {error}\n{ADVICE}"));
             assert_eq!(format!("{decoded:?}"), format!("{message:?}"), "{name}\n{ADVICE}");
@@ -371,7 +371,7 @@ fn leader_of_a_handover_ends_the_vote_request() {
     };
     let address = Address { cluster: CLUSTER, epoch: Epoch(2), source: NodeId(1), target: NodeId(2) };
 
-    let bytes = postcard::to_allocvec(&Request::Raft(address, RaftRequest::Vote(asked.clone().into()))).unwrap();
+    let bytes = postcard::to_vec(&Request::Raft(address, RaftRequest::Vote(asked.clone().into()))).unwrap();
     assert_eq!(bytes, [released()["request.vote"].clone(), unhex("0106010301")].concat(), "{ADVICE}");
 
     let Ok(Request::Raft(_, RaftRequest::Vote(decoded))) = postcard::from_bytes(&bytes) else { panic!("no vote") };
@@ -419,7 +419,7 @@ fn thousand_commands_give_the_released_ledger() {
     assert!(replies.iter().filter(|reply| **reply == Reply::Done).count() > 200);
     assert!(ledger.tombstones() > 0 && ledger.open().count() > 0);
 
-    let digest = crc32fast::hash(&postcard::to_allocvec(&(&ledger, &replies)).unwrap());
+    let digest = crc32fast::hash(&postcard::to_vec(&(&ledger, &replies)).unwrap());
     assert_eq!(digest, 1_261_509_314, "{RULES_ADVICE}");
 }
 
@@ -430,7 +430,7 @@ fn thousand_commands_give_the_ledger_of_format_2() {
 
     for (command, term) in thousand_commands(|term| if term == Term(2) { 3_600_000 } else { 0 }) {
         let reply = ledger.apply(&command, term);
-        digest.update(&postcard::to_allocvec(&(&ledger, ledger.rules, reply)).unwrap());
+        digest.update(&postcard::to_vec(&(&ledger, ledger.rules, reply)).unwrap());
     }
 
     assert_eq!(digest.finalize(), 3_296_893_983, "{RULES_ADVICE}");

@@ -89,6 +89,6 @@ async fn leader_is_asked_again_after_a_broken_connection() {
 
 #[test]
 fn queries_and_answers_keep_their_format() {
-    assert_eq!(postcard::to_allocvec(&MemberRequest::Query("a".to_owned())).unwrap(), b"\x04\x01a");
-    assert_eq!(postcard::to_allocvec(&MemberResponse::Answer(Ok("a".to_owned()))).unwrap(), b"\x04\x00\x01a");
+    assert_eq!(postcard::to_vec(&MemberRequest::Query("a".to_owned())).unwrap(), b"\x04\x01a");
+    assert_eq!(postcard::to_vec(&MemberResponse::Answer(Ok("a".to_owned()))).unwrap(), b"\x04\x00\x01a");
 }
