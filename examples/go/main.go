@@ -56,11 +56,10 @@ func connect(dir string) (*api.Client, error) {
 func renewToken(client *api.Client) error {
 	for {
 		delay := 5 * time.Second
-		var refused *api.ResponseError
 		if secret, err := client.Auth().Token().RenewSelf(0); err == nil {
 			// Do not use the lease in vault-token: it is out of date after a restart.
 			delay = max(time.Duration(secret.Auth.LeaseDuration)*time.Second/2, time.Second)
-		} else if errors.As(err, &refused) && (refused.StatusCode == 400 || refused.StatusCode == 403) {
+		} else if refused, ok := errors.AsType[*api.ResponseError](err); ok && (refused.StatusCode == 400 || refused.StatusCode == 403) {
 			return err
 		} else {
 			log.Printf("The token is not renewed yet: %v", err)

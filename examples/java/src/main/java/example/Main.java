@@ -26,10 +26,10 @@ public class Main {
 
     private record TokenFile(String clientToken, String vaultAddr) {}
 
-    public static void main(String[] args) {
+    static void main() {
         String directory = System.getenv().getOrDefault("CREDENTIALS_PATH", "/var/run/secrets/boostport.com");
         VaultTemplate vault = connect(Path.of(directory));
-        System.out.println(vault.opsForVersionedKeyValue("secret").get("sample").getRequiredData().get("message"));
+        IO.println(vault.opsForVersionedKeyValue("secret").get("sample").getRequiredData().get("message"));
 
         renewToken(vault, Executors.newSingleThreadScheduledExecutor());
         // Your application does its work here.
