@@ -110,6 +110,8 @@ copy_libraries() {
     sed -nE 's#^\s*([^/]+ => )?(/.*) \(0x.*#\2#p' <<<"$listed" | while read -r library; do
         install -D "$library" "$2$library"
     done
+    # Without its cache, the loader misses a library outside of its usual directories, such as that of a newer GCC.
+    [[ ! -e /etc/ld.so.cache ]] || install -D -m 0644 /etc/ld.so.cache "$2/etc/ld.so.cache"
 }
 
 # reference_of NAME: the name with its registry, as containerd lists it.
