@@ -87,9 +87,9 @@ generate: export KV_WRITE_DOCS := 1
 generate: ready ## writes the files that .gitattributes marks as generated
 	@scripts/cargo test --workspace --lib tests::page
 	@scripts/suite monitoring
-	@scripts/suite manifests deploy_is_what
+	@scripts/suite subjects deploy_is_what
 	@# Afterwards, because it installs the chart with its new copies.
-	@scripts/suite manifests injection_gives_the_golden
+	@scripts/suite subjects injection_gives_the_golden
 
 .PHONY: help-all
 help-all: ## lists the other targets too
@@ -207,7 +207,7 @@ argo: ## the real Argo CD, Argo Rollouts and Argo Workflows: PEERS=DIRECTORY
 	@: $(if $(PEERS),,$(error name the directory with the programs of Argo: make argo PEERS=DIRECTORY))
 	@scripts/apt-install redis-server:redis-server
 	@scripts/ready
-	@scripts/suite manifests $(or $(ARGS),argo_)
+	@scripts/suite subjects $(or $(ARGS),argo_)
 
 .PHONY: soak
 soak: ready ## the fault suite for HOURS (1 unless given): simulated seeds, then faults on real servers, in turn

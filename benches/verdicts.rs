@@ -41,7 +41,7 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
     });
     let server = log_server::start(&rig.client, fake_pods::NODE, BRIDGE_IP, logs).await?;
 
-    let golden = std::fs::read(repository().join("tests/manifests/injection/golden/results/keep.yaml"))?;
+    let golden = std::fs::read(repository().join("tests/subjects/injection/golden/results/keep.yaml"))?;
     let golden: Value = serde_yaml::from_slice(&golden)?;
     let mut medians = Vec::new();
     let mut peak_mib = 0.0_f64;

@@ -1,5 +1,5 @@
 //! Configurations of users of the Go version: files from Windows, variables in all places, and programs that read
-//! `vault-token`. Their Helm chart is tested in tests/manifests.
+//! `vault-token`. Their Helm chart is tested in tests/subjects.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;

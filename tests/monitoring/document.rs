@@ -12,9 +12,9 @@ const FILE: &str = "docs/metrics.md";
 /// If set, the page is written instead of compared.
 const UPDATE: &str = "KV_WRITE_DOCS";
 
-const HEAD: &str = "# Metrics
+const HEAD: &str = "<!-- Generated from src/metrics by tests/monitoring/document.rs. -->
 
-<!-- Generated from src/metrics by tests/monitoring/document.rs. -->
+# Metrics
 
 Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`. If it grows, `push_outcomes_total` and
 `incidents_total` show the cause. See also [scraping and the dashboard](monitoring.md), and [runbooks](runbooks.md).

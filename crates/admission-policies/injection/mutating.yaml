@@ -1,5 +1,4 @@
 # The spec of the MutatingAdmissionPolicy, which turns the label into a complete pod: docs/annotations.md.
-# The source is in crates/admission-policies/injection/, and the chart has a generated copy.
 #
 # The chart and the command put their settings in front of the variables: audience, caConfigMap, calls, env, image,
 # imagePullPolicy, imagePullSecrets, resources, roleIdConfigMap, securityContext, unresolvedReferences and

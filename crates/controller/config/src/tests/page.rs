@@ -11,9 +11,9 @@ use domain::limits::Limits;
 
 const COMMAND: &str = "make generate";
 
-const HEAD: &str = r#"# Configuration
+const HEAD: &str = r#"<!-- Generated from crates/controller/config/src/reference.rs by crates/controller/config/src/tests/page.rs. -->
 
-<!-- Generated from crates/controller/config/src/reference.rs by crates/controller/config/src/tests/page.rs. -->
+# Configuration
 
 One YAML file configures the controller: `kubernetes-vault --config=<path>`, or `kubernetes-vault.yml` in the working
 directory. The chart writes it, and takes more keys in its value `config`. **Go** marks the keys of the Go version.

@@ -2,14 +2,15 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
     pod.boostport.com/vault-login-container: vault-init
     pod.boostport.com/vault-role: web
+    pod.boostport.com/vault-secret-files: password=secret/shop/db#password
+    pod.boostport.com/vault-secrets-path: /run/secrets
   labels:
     pod.boostport.com/vault-role: web
   name: web
 spec:
-  automountServiceAccountToken: false
   containers:
   - image: app
     imagePullPolicy: Always
@@ -18,8 +19,11 @@ spec:
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /var/run/secrets/boostport.com
-      name: vault-credentials
+    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+      name: kube-api-access
+      readOnly: true
+    - mountPath: /run/secrets
+      name: vault-secrets
       readOnly: true
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
@@ -27,7 +31,16 @@ spec:
   - env:
     - name: VAULT_AUTH_ROLE
       value: web
-    - name: BARE_TOKEN
+    - name: SECRET_FILES
+      valueFrom:
+        fieldRef:
+          apiVersion: v1
+          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
+    - name: SECRETS_PATH_CONFLICT
+      value: app
+    - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
@@ -60,6 +73,11 @@ spec:
     - mountPath: /var/run/secrets/vault-login
       name: vault-login
       readOnly: true
+    - mountPath: /vault/secrets
+      name: vault-secrets
+    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+      name: kube-api-access
+      readOnly: true
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -78,6 +96,24 @@ spec:
     operator: Exists
     tolerationSeconds: 300
   volumes:
+  - name: kube-api-access
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          expirationSeconds: 3607
+          path: token
+      - configMap:
+          items:
+          - key: ca.crt
+            path: ca.crt
+          name: kube-root-ca.crt
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+            path: namespace
   - emptyDir:
       medium: Memory
       sizeLimit: 2Mi
@@ -87,5 +123,9 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
-          expirationSeconds: 600
+          expirationSeconds: 31536000
           path: token
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 32Mi
+    name: vault-secrets

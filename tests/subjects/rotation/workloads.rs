@@ -1,6 +1,8 @@
 //! Which workloads are restarted, and what the others and a failing `keep` are told.
 
-use anyhow::{Result, ensure};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
@@ -11,6 +13,8 @@ use crate::helpers::shell::Shell;
 const COMMAND: [&str; 3] = ["sh", "-c", "trap exit TERM; echo $COLOUR; sleep 600 & wait"];
 const COMMAND_IN_REPLICA: &str = "kubectl -n kubernetes-vault exec kubernetes-vault-0 -- kubernetes-vault";
 const GUARD: &str = "validatingadmissionpolicybinding kubernetes-vault-kubernetes-vault-restarts";
+const WITHOUT_INTERVAL: &str = "helm upgrade kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --wait \
+                                --values values.yaml --set restarts.interval=";
 /// It allows no new label on any workload, and no restart of one.
 const OTHER_POLICY: &str = r#"
 apiVersion: admissionregistration.k8s.io/v1
@@ -74,6 +78,42 @@ pub(super) async fn kinds(bed: &Testbed) -> Result<()> {
     .await
 }
 
+/// The secret changes each second. `KV_ROTATION_SECONDS` sets for how long.
+pub(super) async fn keeps_changing(bed: &Testbed) -> Result<()> {
+    let seconds: u64 = std::env::var("KV_ROTATION_SECONDS").map_or(Ok(30), |text| text.parse())?;
+
+    with_installation(bed, async |shell| {
+        shell.one(WITHOUT_INTERVAL).await?;
+        let template = template("web", "approle", &COMMAND);
+        apply(bed, &[workload("Deployment", &template, json!({"replicas": 2}))]).await?;
+        wait_for_colour(bed, "web", "red").await?;
+
+        // A new leader waits before its first restart.
+        shell.one(&format!("vault kv put {SECRET} colour=green")).await?;
+        wait_for_colour(bed, "web", "green").await?;
+
+        let start = Instant::now();
+        let mut ticks = tokio::time::interval(Duration::from_secs(1));
+        for number in 1..=seconds {
+            ticks.tick().await;
+            shell.one(&format!("vault kv put {SECRET} colour={number}")).await?;
+        }
+
+        // The last restart may have to wait for a minute, which is most of the limit.
+        let last = seconds.to_string();
+        wait_for_colour_within(bed, "web", &last, LIMIT * 2).await?;
+
+        let deployments = list(bed, "/apis/apps/v1/{}/deployments").await?;
+        let restarts = deployments[0]["metadata"]["generation"].as_u64().context("no generation")? - 2;
+        let minutes = start.elapsed().as_secs().div_ceil(60);
+        println!("{seconds} changes have caused {restarts} restarts within {minutes} minutes");
+
+        ensure!((3..=4 + minutes).contains(&restarts), "{restarts} restarts within {minutes} minutes");
+        Ok(())
+    })
+    .await
+}
+
 fn objects() -> Vec<Value> {
     let of = |name| template(name, "approle", &COMMAND);
     let (mut bare, mut job) = (template("bare", "role", &COMMAND), of("job"));
@@ -93,7 +133,11 @@ fn objects() -> Vec<Value> {
 
 /// Until all pods of the workload have started with this value.
 async fn wait_for_colour(bed: &Testbed, name: &str, colour: &str) -> Result<()> {
-    poll_until(&format!("{colour} in {name}"), LIMIT, || async {
+    wait_for_colour_within(bed, name, colour, LIMIT).await
+}
+
+async fn wait_for_colour_within(bed: &Testbed, name: &str, colour: &str, limit: Duration) -> Result<()> {
+    poll_until(&format!("{colour} in {name}"), limit, || async {
         let pods = list(bed, &format!("/api/v1/{{}}/pods?labelSelector=app={name}")).await?;
         // The new pod of a StatefulSet has the old name, perhaps on another node.
         let has_colour = |pod: &Value| {

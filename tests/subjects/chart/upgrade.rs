@@ -100,7 +100,12 @@ async fn without_a_controller(bed: &Testbed) -> Result<()> {
 
     let upgrade = ["upgrade", "released", ".", NAMESPACE];
     ensure!(!helm_in(bed, &[&upgrade[..], &["--reuse-values"]].concat()).await?.status.success());
-    done(bed, &[&upgrade[..], &["--values=values/no-controller.yaml", login]].concat()).await?;
+
+    let upgrade = [&upgrade[..], &["--values=values/no-controller.yaml", login]].concat();
+    let refusal = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
+    ensure!(refusal.contains("serviceAccountLogin.method is missing"), "{refusal}");
+
+    done(bed, &[&upgrade[..], &["--set=serviceAccountLogin.method=jwt"]].concat()).await?;
     let after = settings().await?;
     ensure!(after == before, "the pods got {before}\n\nand get {after}");
 

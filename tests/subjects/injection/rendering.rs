@@ -156,6 +156,20 @@ pub(super) fn refused_values() -> Result<()> {
             format!("{LOGIN},vault.addr=https://a,controller.enabled=false,restarts.enabled=true"),
             "restarts.enabled needs the controller",
         ),
+        (
+            format!("{LOGIN},vault.addr=https://a,serviceAccountLogin.mount=own"),
+            "serviceAccountLogin.method is missing",
+        ),
+        (
+            format!("{LOGIN},vault.addr=https://a,injection.env[0].name=VAULT_AUTH_MOUNT,injection.env[0].value=a"),
+            "method is missing",
+        ),
+        (
+            format!(
+                "{LOGIN},vault.addr=https://a,serviceAccountLogin.method=kubernetes,serviceAccountLogin.audience=kubernetes-vault-applications"
+            ),
+            "belongs to JWT auth",
+        ),
         (format!("{LOGIN},serviceAccountLogin.audience=kubernetes-vault://a/kubernetes-vault"), "use another one"),
     ] {
         let error = String::from_utf8(template("a", &[&format!("--set=watchNamespace=a,{values}")])?.stderr)?;

@@ -1,6 +1,6 @@
 //! Applies `deploy/terraform` with OpenTofu as the page says, and uses the client beside it.
 //!
-//! To record the released state again: `KV_RECORD=1 scripts/suite manifests a_recorded_terraform`.
+//! To record the released state again: `KV_RECORD=1 scripts/suite subjects a_recorded_terraform`.
 
 mod second_cluster;
 

@@ -1,4 +1,4 @@
-//! What users install: the chart, `deploy/`, the scripts and the guides, with real servers.
+//! What users install: the chart, `deploy/`, the client and the guides, with real servers.
 //!
 //! Each directory is a subject, and `tests/changed-paths.tsv` says which change needs its slow cases. Each case declares
 //! which servers it needs: see `helpers/clusters.rs`.

@@ -23,6 +23,7 @@ testbed::cases! {
     #[gate] #[alone] Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,
     #[slow] Cluster: rotation_makes_pods_unready_while_it_is_off = readiness::follows_restarts,
+    #[slow] Cluster: rotation_limits_a_secret_that_keeps_changing = workloads::keeps_changing,
     #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
     #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,

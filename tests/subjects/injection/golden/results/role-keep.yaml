@@ -2,54 +2,40 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
+    pod.boostport.com/vault-keep: 'true'
     pod.boostport.com/vault-login-container: vault-init
-    pod.boostport.com/vault-on-change: restart
-    pod.boostport.com/vault-role: web
+    pod.boostport.com/vault-role: a-name-from-the-annotation
+    pod.boostport.com/vault-secret-files: password=secret/shop/db#password
   labels:
     pod.boostport.com/vault-role: web
   name: web
 spec:
   automountServiceAccountToken: false
   containers:
-  - env:
-    - name: PASSWORD
-      valueFrom:
-        fileKeyRef:
-          key: PASSWORD
-          optional: false
-          path: app.env
-          volumeName: vault-env
-    - name: VAULT_NEEDS_KUBELET_1_35
-      valueFrom:
-        fileKeyRef:
-          key: VAULT_NEEDS_KUBELET_1_35
-          optional: false
-          path: kubelet
-          volumeName: vault-env
-    image: app
+  - image: app
     imagePullPolicy: Always
     name: app
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /.vault-kubelet
-      name: vault-kubelet
+    - mountPath: /vault/secrets
+      name: vault-secrets
       readOnly: true
-      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
   - env:
     - name: VAULT_AUTH_ROLE
-      value: web
-    - name: SECRET_ENV
-      value: app/PASSWORD=secret/shop/db#password
+      value: a-name-from-the-annotation
+    - name: SECRET_FILES
+      valueFrom:
+        fieldRef:
+          apiVersion: v1
+          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
     - name: SETTINGS_FROM_LABEL
       value: 'true'
-    - name: ON_CHANGE
-      value: restart
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT
@@ -84,19 +70,20 @@ spec:
     - mountPath: /var/run/secrets/kubernetes-vault
       name: vault-identity
       readOnly: true
-    - mountPath: /vault/env
-      name: vault-env
+    - mountPath: /vault/secrets
+      name: vault-secrets
   - args:
     - keep
     env:
     - name: VAULT_AUTH_ROLE
-      value: web
-    - name: SECRET_ENV
-      value: app/PASSWORD=secret/shop/db#password
+      value: a-name-from-the-annotation
+    - name: SECRET_FILES
+      valueFrom:
+        fieldRef:
+          apiVersion: v1
+          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
     - name: SETTINGS_FROM_LABEL
       value: 'true'
-    - name: ON_CHANGE
-      value: restart
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT
@@ -132,8 +119,8 @@ spec:
     - mountPath: /var/run/secrets/kubernetes-vault
       name: vault-identity
       readOnly: true
-    - mountPath: /vault/env
-      name: vault-env
+    - mountPath: /vault/secrets
+      name: vault-secrets
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -161,7 +148,7 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
-          expirationSeconds: 600
+          expirationSeconds: 31536000
           path: token
       - downwardAPI:
           items:
@@ -183,8 +170,4 @@ spec:
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi
-    name: vault-env
-  - emptyDir:
-      medium: Memory
-      sizeLimit: 1Mi
-    name: vault-kubelet
+    name: vault-secrets

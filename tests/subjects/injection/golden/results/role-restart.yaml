@@ -2,40 +2,54 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
+    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-env,vault-kubelet
     pod.boostport.com/vault-login-container: vault-init
-    pod.boostport.com/vault-readiness: 'true'
+    pod.boostport.com/vault-on-change: restart
     pod.boostport.com/vault-role: web
-    pod.boostport.com/vault-secret-files: password=database/creds/web#password
   labels:
     pod.boostport.com/vault-role: web
   name: web
 spec:
   automountServiceAccountToken: false
   containers:
-  - image: app
+  - env:
+    - name: PASSWORD
+      valueFrom:
+        fileKeyRef:
+          key: PASSWORD
+          optional: false
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NEEDS_KUBELET_1_35
+          optional: false
+          path: kubelet
+          volumeName: vault-env
+    image: app
     imagePullPolicy: Always
     name: app
     resources: {}
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /vault/secrets
-      name: vault-secrets
+    - mountPath: /.vault-kubelet
+      name: vault-kubelet
       readOnly: true
+      subPathExpr: $(VAULT_NEEDS_KUBELET_1_35)
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
   initContainers:
   - env:
     - name: VAULT_AUTH_ROLE
       value: web
-    - name: SECRET_FILES
-      valueFrom:
-        fieldRef:
-          apiVersion: v1
-          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SECRET_ENV
+      value: app/PASSWORD=secret/shop/db#password
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: ON_CHANGE
+      value: restart
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT
@@ -70,20 +84,19 @@ spec:
     - mountPath: /var/run/secrets/kubernetes-vault
       name: vault-identity
       readOnly: true
-    - mountPath: /vault/secrets
-      name: vault-secrets
+    - mountPath: /vault/env
+      name: vault-env
   - args:
     - keep
     env:
     - name: VAULT_AUTH_ROLE
       value: web
-    - name: SECRET_FILES
-      valueFrom:
-        fieldRef:
-          apiVersion: v1
-          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SECRET_ENV
+      value: app/PASSWORD=secret/shop/db#password
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: ON_CHANGE
+      value: restart
     - name: VAULT_ADDR
       value: https://vault.example
     - name: VAULT_AUTH_MOUNT
@@ -91,16 +104,6 @@ spec:
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent
     name: vault-keep
-    readinessProbe:
-      exec:
-        command:
-        - /kubernetes-vault-init
-        - ready
-        - --variables
-      failureThreshold: 3
-      periodSeconds: 5
-      successThreshold: 1
-      timeoutSeconds: 5
     resources:
       limits:
         cpu: 250m
@@ -129,8 +132,8 @@ spec:
     - mountPath: /var/run/secrets/kubernetes-vault
       name: vault-identity
       readOnly: true
-    - mountPath: /vault/secrets
-      name: vault-secrets
+    - mountPath: /vault/env
+      name: vault-env
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -158,7 +161,7 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
-          expirationSeconds: 600
+          expirationSeconds: 31536000
           path: token
       - downwardAPI:
           items:
@@ -180,4 +183,8 @@ spec:
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi
-    name: vault-secrets
+    name: vault-env
+  - emptyDir:
+      medium: Memory
+      sizeLimit: 1Mi
+    name: vault-kubelet

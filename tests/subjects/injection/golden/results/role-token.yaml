@@ -2,12 +2,9 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
-    pod.boostport.com/vault-discard-token: 'false'
+    backup.velero.io/backup-volumes-excludes: vault-credentials
     pod.boostport.com/vault-login-container: vault-init
     pod.boostport.com/vault-role: web
-    pod.boostport.com/vault-secret-files: password=secret/shop/db#password
-    pod.boostport.com/vault-secrets-path: /run/secrets
   labels:
     pod.boostport.com/vault-role: web
   name: web
@@ -21,8 +18,8 @@ spec:
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /run/secrets
-      name: vault-secrets
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
       readOnly: true
   dnsPolicy: ClusterFirst
   enableServiceLinks: true
@@ -30,12 +27,7 @@ spec:
   - env:
     - name: VAULT_AUTH_ROLE
       value: web
-    - name: SECRET_FILES
-      valueFrom:
-        fieldRef:
-          apiVersion: v1
-          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
-    - name: SETTINGS_FROM_LABEL
+    - name: BARE_TOKEN
       value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
@@ -68,8 +60,6 @@ spec:
     - mountPath: /var/run/secrets/vault-login
       name: vault-login
       readOnly: true
-    - mountPath: /vault/secrets
-      name: vault-secrets
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -97,9 +87,5 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
-          expirationSeconds: 600
+          expirationSeconds: 31536000
           path: token
-  - emptyDir:
-      medium: Memory
-      sizeLimit: 32Mi
-    name: vault-secrets

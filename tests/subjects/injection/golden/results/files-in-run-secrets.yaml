@@ -3,10 +3,11 @@ kind: Pod
 metadata:
   annotations:
     backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
-    pod.boostport.com/vault-keep: 'true'
+    pod.boostport.com/vault-discard-token: 'false'
     pod.boostport.com/vault-login-container: vault-init
-    pod.boostport.com/vault-role: a-name-from-the-annotation
+    pod.boostport.com/vault-role: web
     pod.boostport.com/vault-secret-files: password=secret/shop/db#password
+    pod.boostport.com/vault-secrets-path: /run/secrets
   labels:
     pod.boostport.com/vault-role: web
   name: web
@@ -20,7 +21,7 @@ spec:
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /vault/secrets
+    - mountPath: /run/secrets
       name: vault-secrets
       readOnly: true
   dnsPolicy: ClusterFirst
@@ -28,7 +29,7 @@ spec:
   initContainers:
   - env:
     - name: VAULT_AUTH_ROLE
-      value: a-name-from-the-annotation
+      value: web
     - name: SECRET_FILES
       valueFrom:
         fieldRef:
@@ -67,58 +68,6 @@ spec:
     - mountPath: /var/run/secrets/vault-login
       name: vault-login
       readOnly: true
-    - mountPath: /var/run/secrets/kubernetes-vault
-      name: vault-identity
-      readOnly: true
-    - mountPath: /vault/secrets
-      name: vault-secrets
-  - args:
-    - keep
-    env:
-    - name: VAULT_AUTH_ROLE
-      value: a-name-from-the-annotation
-    - name: SECRET_FILES
-      valueFrom:
-        fieldRef:
-          apiVersion: v1
-          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
-    - name: SETTINGS_FROM_LABEL
-      value: 'true'
-    - name: VAULT_ADDR
-      value: https://vault.example
-    - name: VAULT_AUTH_MOUNT
-      value: kubernetes
-    image: localhost/kubernetes-vault/init:golden
-    imagePullPolicy: IfNotPresent
-    name: vault-keep
-    resources:
-      limits:
-        cpu: 250m
-        memory: 64Mi
-      requests:
-        cpu: 10m
-        memory: 8Mi
-    restartPolicy: Always
-    securityContext:
-      allowPrivilegeEscalation: false
-      capabilities:
-        drop:
-        - ALL
-      readOnlyRootFilesystem: true
-      runAsNonRoot: true
-      seccompProfile:
-        type: RuntimeDefault
-    terminationMessagePath: /dev/termination-log
-    terminationMessagePolicy: File
-    volumeMounts:
-    - mountPath: /var/run/secrets/boostport.com
-      name: vault-credentials
-    - mountPath: /var/run/secrets/vault-login
-      name: vault-login
-      readOnly: true
-    - mountPath: /var/run/secrets/kubernetes-vault
-      name: vault-identity
-      readOnly: true
     - mountPath: /vault/secrets
       name: vault-secrets
   preemptionPolicy: PreemptLowerPriority
@@ -148,25 +97,8 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
-          expirationSeconds: 600
+          expirationSeconds: 31536000
           path: token
-      - downwardAPI:
-          items:
-          - fieldRef:
-              apiVersion: v1
-              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
-            path: refresh
-  - name: vault-identity
-    projected:
-      defaultMode: 420
-      sources:
-      - serviceAccountToken:
-          audience: kubernetes-vault://golden/kubernetes-vault
-          expirationSeconds: 600
-          path: token
-      - configMap:
-          name: kubernetes-vault-ca
-          optional: true
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi

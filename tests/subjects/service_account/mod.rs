@@ -207,7 +207,7 @@ async fn errors(bed: &Testbed) -> Result<()> {
         shell.one(r#"kubectl create configmap vault-ca --from-file=ca.crt="$VAULT_CACERT""#).await?;
         set("vault.caCert=,serviceAccountLogin.caConfigMap.name=vault-ca", "vault-ca.crt").await?;
         works().await?;
-        set("serviceAccountLogin.mount=misspelt", "misspelt").await?;
+        set("serviceAccountLogin.mount=misspelt,serviceAccountLogin.method=kubernetes", "misspelt").await?;
         fails("`vault auth list` must show misspelt/").await.map(drop)
     })
     .await

@@ -61,7 +61,8 @@ fn alerts() -> Result<()> {
         disabled[name(rule)] = json!(true);
     }
 
-    for rule in groups.iter_mut().filter_map(|group| group["rules"].as_array_mut()).flatten() {
+    let rules = groups.iter_mut().filter_map(|group| group["rules"].as_array_mut()).flatten();
+    for rule in rules.filter(|rule| rule["record"].is_null()) {
         rule["labels"]["team"] = json!("a: 'b'");
         let url = format!("https://git.example/kv/docs/runbooks.md#{}", name(rule).to_lowercase());
         rule["annotations"]["runbook_url"] = json!(url);

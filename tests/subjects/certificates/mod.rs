@@ -24,7 +24,7 @@ testbed::cases! {
 }
 
 const PAGE: &str = "docs/application-certificates.md";
-const HERE: &str = "tests/manifests/certificates";
+const HERE: &str = "tests/subjects/certificates";
 /// The first certificates leave a third of this time for the restart.
 const FIRST_TTL: Duration = Duration::from_secs(105);
 const SETTLE: &str = "kubectl -n shop rollout status deployment -l example=mutual-tls";

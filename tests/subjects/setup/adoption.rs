@@ -1,6 +1,6 @@
 //! `init` adopts the installations that the scripts of 0.9.0 have made. They are stored data.
 //!
-//! To record one again in `tests/fixtures/released`: `KV_RECORD=1 scripts/suite manifests adopts_the_recorded`.
+//! To record one again in `tests/fixtures/released`: `KV_RECORD=1 scripts/suite subjects adopts_the_recorded`.
 
 use std::path::Path;
 

@@ -4,13 +4,14 @@ metadata:
   annotations:
     backup.velero.io/backup-volumes-excludes: vault-credentials,vault-secrets
     pod.boostport.com/vault-login-container: vault-init
+    pod.boostport.com/vault-readiness: 'true'
     pod.boostport.com/vault-role: web
-    pod.boostport.com/vault-secret-files: password=secret/shop/db#password
-    pod.boostport.com/vault-secrets-path: /run/secrets
+    pod.boostport.com/vault-secret-files: password=database/creds/web#password
   labels:
     pod.boostport.com/vault-role: web
   name: web
 spec:
+  automountServiceAccountToken: false
   containers:
   - image: app
     imagePullPolicy: Always
@@ -19,10 +20,7 @@ spec:
     terminationMessagePath: /dev/termination-log
     terminationMessagePolicy: File
     volumeMounts:
-    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
-      name: kube-api-access
-      readOnly: true
-    - mountPath: /run/secrets
+    - mountPath: /vault/secrets
       name: vault-secrets
       readOnly: true
   dnsPolicy: ClusterFirst
@@ -37,10 +35,6 @@ spec:
           apiVersion: v1
           fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
     - name: SETTINGS_FROM_LABEL
-      value: 'true'
-    - name: SECRETS_PATH_CONFLICT
-      value: app
-    - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
@@ -73,11 +67,70 @@ spec:
     - mountPath: /var/run/secrets/vault-login
       name: vault-login
       readOnly: true
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
     - mountPath: /vault/secrets
       name: vault-secrets
-    - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
-      name: kube-api-access
+  - args:
+    - keep
+    env:
+    - name: VAULT_AUTH_ROLE
+      value: web
+    - name: SECRET_FILES
+      valueFrom:
+        fieldRef:
+          apiVersion: v1
+          fieldPath: metadata.annotations['pod.boostport.com/vault-secret-files']
+    - name: SETTINGS_FROM_LABEL
+      value: 'true'
+    - name: VAULT_ADDR
+      value: https://vault.example
+    - name: VAULT_AUTH_MOUNT
+      value: kubernetes
+    image: localhost/kubernetes-vault/init:golden
+    imagePullPolicy: IfNotPresent
+    name: vault-keep
+    readinessProbe:
+      exec:
+        command:
+        - /kubernetes-vault-init
+        - ready
+        - --variables
+      failureThreshold: 3
+      periodSeconds: 5
+      successThreshold: 1
+      timeoutSeconds: 5
+    resources:
+      limits:
+        cpu: 250m
+        memory: 64Mi
+      requests:
+        cpu: 10m
+        memory: 8Mi
+    restartPolicy: Always
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      seccompProfile:
+        type: RuntimeDefault
+    terminationMessagePath: /dev/termination-log
+    terminationMessagePolicy: File
+    volumeMounts:
+    - mountPath: /var/run/secrets/boostport.com
+      name: vault-credentials
+    - mountPath: /var/run/secrets/vault-login
+      name: vault-login
       readOnly: true
+    - mountPath: /var/run/secrets/kubernetes-vault
+      name: vault-identity
+      readOnly: true
+    - mountPath: /vault/secrets
+      name: vault-secrets
   preemptionPolicy: PreemptLowerPriority
   priority: 0
   restartPolicy: Always
@@ -96,24 +149,6 @@ spec:
     operator: Exists
     tolerationSeconds: 300
   volumes:
-  - name: kube-api-access
-    projected:
-      defaultMode: 420
-      sources:
-      - serviceAccountToken:
-          expirationSeconds: 3607
-          path: token
-      - configMap:
-          items:
-          - key: ca.crt
-            path: ca.crt
-          name: kube-root-ca.crt
-      - downwardAPI:
-          items:
-          - fieldRef:
-              apiVersion: v1
-              fieldPath: metadata.namespace
-            path: namespace
   - emptyDir:
       medium: Memory
       sizeLimit: 2Mi
@@ -123,8 +158,25 @@ spec:
       defaultMode: 420
       sources:
       - serviceAccountToken:
+          expirationSeconds: 31536000
+          path: token
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['pod.boostport.com/vault-refresh']
+            path: refresh
+  - name: vault-identity
+    projected:
+      defaultMode: 420
+      sources:
+      - serviceAccountToken:
+          audience: kubernetes-vault://golden/kubernetes-vault
           expirationSeconds: 600
           path: token
+      - configMap:
+          name: kubernetes-vault-ca
+          optional: true
   - emptyDir:
       medium: Memory
       sizeLimit: 32Mi

@@ -38,7 +38,7 @@ const BROKEN: [&str; 1] = ["joined-lines.yaml"];
 type Files = BTreeMap<String, String>;
 
 pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
-    let directory = repository().join("tests/manifests/injection/golden");
+    let directory = repository().join("tests/subjects/injection/golden");
     let pods = read(&directory.join("pods"))?;
     with_release(bed, "golden", &[VALUES], async |release| {
         create_namespace(bed, UNWATCHED).await?;
@@ -64,7 +64,7 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
 }
 
 pub(super) async fn random_pods(bed: &Testbed) -> Result<()> {
-    let pods = read(&repository().join("tests/manifests/injection/golden/pods"))?;
+    let pods = read(&repository().join("tests/subjects/injection/golden/pods"))?;
     with_release(bed, "random", &[VALUES], async |release| {
         wait_for_role_policies(release, &pods).await?;
         super::random::agree_with_lint(release).await
@@ -74,7 +74,7 @@ pub(super) async fn random_pods(bed: &Testbed) -> Result<()> {
 
 /// `lint` reports an error in exactly the pods that the policies refuse or miss. One run compiles the policies only once.
 pub(super) fn agree_with_lint() -> Result<()> {
-    let directory = repository().join("tests/manifests/injection/golden");
+    let directory = repository().join("tests/subjects/injection/golden");
     let mut files = Vec::new();
     let mut expected = BTreeSet::new();
     for (name, result) in read(&directory.join("results"))? {
@@ -98,7 +98,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
 
 /// The pods come from the commit of the last release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
-    const PODS: &str = "tests/manifests/injection/golden/pods";
+    const PODS: &str = "tests/subjects/injection/golden/pods";
 
     let Some(released) = released_paths(releases::last().commit, &[PODS])? else { return Ok(()) };
     for (name, pod) in read(&released.path().join(PODS))? {
