@@ -55,8 +55,8 @@ restarts:
   enabled: false
   # The number of rollouts at the same time.
   inFlight: 10
-  # The least time between two restarts of one workload.
-  interval: 1m
+  # The least time between two restarts of one workload, such as 10m. If empty: five quick restarts, then one a minute.
+  interval: ""
   # Also restarts Argo Rollouts. Their controller evicts a pod before it starts the next.
   rollouts: false
 
@@ -102,6 +102,9 @@ serviceAccountLogin:
   injection: true
   # The path of Vault's Kubernetes auth or JWT auth.
   mount: kubernetes
+  # The type of that mount: kubernetes or jwt. It may be empty if that is the mount's name. For Kubernetes auth, the token
+  # for the login lasts a year, or until its pod is deleted, because OpenBao checks it again at each renewal.
+  method: ""
   # Of the token for the login: the `audience` of your roles. If empty, that of the API server.
   audience: ""
   # A ConfigMap in each pod's namespace with Vault's CA, instead of vault.caCert. Running pods follow its changes.

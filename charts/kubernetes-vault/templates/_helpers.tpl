@@ -108,7 +108,7 @@ annotations:
 {{- $_ := set $own "calls" (dict "address" ":45680") -}}
 {{- end -}}
 {{- if .Values.restarts.enabled -}}
-{{- $_ := set $own "restarts" .Values.restarts -}}
+{{- $_ := set $own "restarts" (empty .Values.restarts.interval | ternary (omit .Values.restarts "interval") .Values.restarts) -}}
 {{- end -}}
 {{- $config := mergeOverwrite $own (include "kubernetes-vault.installationConfig" . | fromYaml) (deepCopy .Values.config) -}}
 {{- $mount := include "kubernetes-vault.pkiMount" . -}}

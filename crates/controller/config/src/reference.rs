@@ -158,7 +158,7 @@ pub const KEYS: &[Key] = &[
          policy of the chart",
     ),
     key("restarts.inFlight", Kind::Number, Fallback::Value("10"), "5").new_key("rollouts at the same time: 1 to 100"),
-    key("restarts.interval", Kind::Duration, Fallback::Value("1m"), "10m")
+    key("restarts.interval", Kind::Duration, Fallback::Words("five quick restarts, then one a minute"), "10m")
         .new_key("the least time between two restarts of one workload: 1s to 24h"),
     key("restarts.rollouts", Kind::Flag, Fallback::Value("false"), "true").new_key("also restarts Argo Rollouts"),
     key("prometheus.address", Kind::Listen, Fallback::Words("`:80`, or `:443` with a certificate"), ":9090")

@@ -60,7 +60,7 @@ pub(super) async fn run(controller: Controller, ports: Ports, leadership: Leader
     let ports = Ports { feed: api.clone(), recorder: api.clone(), ..ports };
 
     // The clocks of controllers differ by more than any interval.
-    let limits = RestartLimits { interval: Duration::ZERO, ..RestartLimits::default() };
+    let limits = RestartLimits { interval: Some(Duration::ZERO), ..RestartLimits::default() };
     let reports = Reports::default();
     tokio::select! {
         biased;

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::limits::in_flight;
-use super::timing::time;
+use super::timing::parse_time;
 use crate::yaml::section::{Context, Section};
 use domain::restart::RestartLimits;
 
@@ -15,7 +15,7 @@ pub(crate) fn read(section: &Section<'_>, accepts_calls: bool, cx: &mut Context<
     let defaults = RestartLimits::default();
     let limits = RestartLimits {
         in_flight: in_flight(section, "rollouts", RestartLimits::MAX_IN_FLIGHT, cx).unwrap_or(defaults.in_flight),
-        interval: time(section, "interval", defaults.interval, &INTERVAL, cx).unwrap_or(defaults.interval),
+        interval: section.text("interval", cx).and_then(|setting| parse_time(&setting, &INTERVAL, cx)),
         allows_rollouts: section.flag("rollouts", cx),
     };
 

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::yaml::section::{Context, Location, Section};
+use crate::yaml::section::{Context, Located, Location, Section};
 
 /// With less, one slow disk sync counts as a lost leader. With more, pods would wait too long for a new leader.
 const HEARTBEAT: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_secs(10);
@@ -74,6 +74,15 @@ pub(crate) fn time(
     let Some(setting) = section.text(name, cx) else {
         return Some(default);
     };
+
+    parse_time(&setting, bounds, cx)
+}
+
+pub(crate) fn parse_time(
+    setting: &Located<String>,
+    bounds: &RangeInclusive<Duration>,
+    cx: &mut Context<'_>,
+) -> Option<Duration> {
     let read = wire::duration::parse(&setting.value).ok().and_then(|duration| Duration::try_from(duration).ok());
 
     // Raft uses whole milliseconds.

@@ -39,8 +39,9 @@ use util::log_limit::LogLimit;
 /// With restarts, the report of an outdated pod reads the pod, its readiness and owner, and its ReplicaSet.
 const READS_WITH_RESTARTS: u32 = 3;
 
-/// A round looks at all reports, so a flood must not cause one for each.
-const ROUND_PAUSE: Duration = Duration::from_millis(200);
+/// A round looks at all reports, so a flood must not cause one for each. The pause after it grows with their number.
+const PAUSE_PER_REPORT: Duration = Duration::from_millis(1);
+const ROUND_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// The longest time between two rounds, unless no pod reports.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
@@ -199,7 +200,7 @@ impl Session {
         let mut tasks = FuturesUnordered::new();
         loop {
             let now = clock.now();
-            let is_idle = {
+            let (reports, is_idle) = {
                 let mut table = self.table.lock();
                 let mut scheduler = scheduler.lock();
                 table.expire(now);
@@ -217,10 +218,10 @@ impl Session {
 
                 metrics.reports_changed(&table.summary(), scheduler.in_flight(now));
                 metrics.often_restarted(scheduler.often_restarted(now));
-                table.is_empty() && scheduler.is_empty()
+                (table.len(), table.is_empty() && scheduler.is_empty())
             };
 
-            let mut pause = std::pin::pin!(self.pause(is_idle));
+            let mut pause = std::pin::pin!(self.pause(reports, is_idle));
             loop {
                 tokio::select! {
                     biased;
@@ -232,12 +233,14 @@ impl Session {
     }
 
     /// Between two rounds.
-    async fn pause(&self, is_idle: bool) {
-        sleep(ROUND_PAUSE).await;
+    async fn pause(&self, reports: usize, is_idle: bool) {
+        let least = (PAUSE_PER_REPORT * u32::try_from(reports).unwrap_or(u32::MAX)).min(ROUND_PAUSE_MAX);
+        sleep(least).await;
+
         if is_idle {
             self.changed.notified().await;
         } else {
-            let _or_in_time = timeout(ROUND_INTERVAL - ROUND_PAUSE, self.changed.notified()).await;
+            let _or_in_time = timeout(ROUND_INTERVAL - least, self.changed.notified()).await;
         }
     }
 

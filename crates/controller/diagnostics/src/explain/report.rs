@@ -9,7 +9,9 @@ pub fn report_facts(status: &ReportStatus) -> Vec<Fact> {
     let restart = match &status.restart {
         None if status.failure.is_some() => "waits until keep works again".to_owned(),
         None | Some(RestartState::Due) => "waits for its turn".to_owned(),
-        Some(RestartState::TooSoon) => "waits for the end of a rollout, or for restarts.interval".to_owned(),
+        Some(RestartState::TooSoon) => {
+            "waits for the end of a rollout, or because its workload was just restarted".to_owned()
+        }
         Some(RestartState::Started) => "a rollout is replacing the pod".to_owned(),
         Some(RestartState::Blocked(obstacle)) => format!("not possible: {}", obstacle.problem()),
     };

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::obstacle::Obstacle;
+use super::pace::Pace;
 use super::workload::{Request, Workload};
 use crate::backoff::Backoff;
 use crate::ids::Timestamp;
@@ -60,7 +61,8 @@ pub(super) struct Entry {
     progress: Option<Progress>,
     /// By this leader. The newest first, and at most [`OFTEN`].
     restarts: Vec<Timestamp>,
-    /// After the last of them.
+    pace: Pace,
+    /// After the last restart.
     own_template: Option<u64>,
     /// How long the pods before that restart needed to become ready.
     pub(super) start_time: Option<Duration>,
@@ -95,20 +97,28 @@ impl Entry {
         self.read_at.is_none_or(|at| at.plus(interval) <= now)
     }
 
+    /// The rollout that holds up this pod's restart may have ended before the pod has reported.
+    pub(super) fn needs_read_for(&self, request: &Request) -> bool {
+        let (Some(workload), Some(_)) = (self.workload(), &self.progress) else { return false };
+
+        !workload.replaces(request) && self.read_at < Some(request.since)
+    }
+
     pub(super) fn restarts_often(&self, now: Timestamp) -> bool {
         self.restarts.get(OFTEN - 1).is_some_and(|at| now < at.plus(MEMORY))
     }
 
     /// It has no outdated pod and no place. Returns whether its restarts still matter.
-    pub(super) fn keep_only_restarts(&mut self, interval: Duration, now: Timestamp) -> bool {
+    pub(super) fn keep_only_restarts(&mut self, interval: Option<Duration>, now: Timestamp) -> bool {
         *self = Self {
             restarts: std::mem::take(&mut self.restarts),
+            pace: self.pace,
             own_template: self.own_template,
             start_time: self.start_time,
             ..Self::default()
         };
 
-        self.restarts.first().is_some_and(|at| now < at.plus(MEMORY.max(interval)))
+        self.restarts.first().is_some_and(|at| now < at.plus(MEMORY.max(interval.unwrap_or_default())))
     }
 
     /// `leading_since`: a rollout with an earlier timestamp is that of the previous leader.
@@ -124,6 +134,7 @@ impl Entry {
                     && self.workload().is_none()
                 {
                     self.place_until = started.plus(PLACE_MAX);
+                    self.pace.on_earlier_restart(started);
                 }
 
                 self.follow_rollout(workload, now);
@@ -168,8 +179,11 @@ impl Entry {
         let mut restarts = std::mem::take(&mut self.restarts);
         restarts.insert(0, now);
         restarts.truncate(OFTEN);
+        self.pace.on_restarted(now);
+
         *self = Self {
             restarts,
+            pace: self.pace,
             own_template: Some(workload.template),
             start_time: self.start_time,
             read_at: Some(now),
@@ -189,12 +203,12 @@ impl Entry {
     }
 
     /// Whether an attempt for this pod may start.
-    pub(super) fn is_due(&self, request: &Request, interval: Duration, now: Timestamp) -> bool {
+    pub(super) fn is_due(&self, request: &Request, interval: Option<Duration>, now: Timestamp) -> bool {
         let decision = self.workload().map(|workload| self.decide(request, workload, interval, now));
         decision == Some(RestartState::Due) && self.retry_at <= now
     }
 
-    pub(super) fn state(&self, request: &Request, interval: Duration, now: Timestamp) -> RestartState {
+    pub(super) fn state(&self, request: &Request, interval: Option<Duration>, now: Timestamp) -> RestartState {
         let state = match &self.workload {
             None => RestartState::Due,
             Some(Err(obstacle)) => RestartState::Blocked(obstacle.clone()),
@@ -206,7 +220,13 @@ impl Entry {
         }
     }
 
-    fn decide(&self, request: &Request, workload: &Workload, interval: Duration, now: Timestamp) -> RestartState {
+    fn decide(
+        &self,
+        request: &Request,
+        workload: &Workload,
+        interval: Option<Duration>,
+        now: Timestamp,
+    ) -> RestartState {
         if let Some(obstacle) = &workload.obstacle {
             return RestartState::Blocked(obstacle.clone());
         }
@@ -246,14 +266,17 @@ impl Entry {
             return RestartState::TooSoon;
         }
 
-        // The pod has the current timestamp, although it is older than these restarts.
-        if self.restarts.get(UNDONE_MAX - 1).is_some_and(|at| request.created < *at) {
+        // The pod has the current timestamp, although it is older than these restarts. Its age alone is no evidence,
+        // because the API server's clock may be behind.
+        let was_undone = |at: &Timestamp| request.created < *at && workload.restart_time < Some(*at);
+        if self.restarts.get(UNDONE_MAX - 1).is_some_and(was_undone) {
             return RestartState::Blocked(Obstacle::Undone(workload.operator.clone()));
         }
+
         // The memory counts too, because `kubectl rollout undo` brings an older timestamp back.
         let of_template = workload.restart_time.filter(|time| *time <= now.plus(MAX_CLOCK_DIFFERENCE));
         let last_restart = of_template.max(self.restarts.first().copied());
-        if last_restart.is_some_and(|at| now < at.plus(interval)) {
+        if !self.pace.allows(last_restart, interval, now) {
             RestartState::TooSoon
         } else if workload.status.has_too_few_ready {
             RestartState::Blocked(Obstacle::TooFewReady)

@@ -3,11 +3,12 @@
 //! A restart sets a timestamp in the pod template. A pod that lacks the current one is older than the last restart, so one
 //! change causes one rollout, whichever leader gets the reports. A newer pod reports a later change itself.
 //!
-//! `entry.rs` decides for one workload, and `scheduler.rs` orders the workloads. `crates/controller/delivery/src/tests/restarts/`
-//! tests both against a model of Kubernetes.
+//! `entry.rs` decides for one workload, `pace.rs` spaces its restarts, and `scheduler.rs` orders the workloads.
+//! `crates/controller/delivery/src/tests/restarts/` tests them against a model of Kubernetes.
 
 mod entry;
 mod obstacle;
+mod pace;
 mod scheduler;
 #[cfg(test)]
 mod tests;

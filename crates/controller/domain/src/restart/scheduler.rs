@@ -30,8 +30,8 @@ const VAULT_PAUSE: Duration = Duration::from_secs(2);
 pub struct RestartLimits {
     /// `restarts.inFlight`: rollouts at the same time.
     pub in_flight: usize,
-    /// `restarts.interval`: the least time between two restarts of one workload.
-    pub interval: Duration,
+    /// `restarts.interval`: the least time between two restarts of one workload. Without it, a few may come at once.
+    pub interval: Option<Duration>,
     /// `restarts.rollouts`: the controller may restart the Rollouts of Argo.
     pub allows_rollouts: bool,
 }
@@ -44,7 +44,7 @@ impl RestartLimits {
 impl Default for RestartLimits {
     /// Ten surges fit into most clusters, and 500 workloads of a minute each are done within an hour.
     fn default() -> Self {
-        Self { in_flight: 10, interval: Duration::from_secs(60), allows_rollouts: false }
+        Self { in_flight: 10, interval: None, allows_rollouts: false }
     }
 }
 
@@ -118,13 +118,16 @@ impl Scheduler {
         }
 
         let mut steps = self.start_restarts(requests, now);
-        steps.extend(self.start_reads(&owners, now));
+        steps.extend(self.start_reads(requests, &owners, now));
         steps
     }
 
-    fn start_reads(&mut self, owners: &BTreeSet<&Owner>, now: Timestamp) -> Vec<Step> {
+    fn start_reads(&mut self, requests: &[Request], owners: &BTreeSet<&Owner>, now: Timestamp) -> Vec<Step> {
+        let held_up = requests.iter().filter(|request| self.entries[&request.owner].needs_read_for(request));
+        let held_up: BTreeSet<&Owner> = held_up.map(|request| &request.owner).collect();
+
         let idle = self.entries.iter().filter(|(owner, _)| !self.running.contains_key(*owner));
-        let mut due: Vec<_> = idle.filter(|(_, entry)| entry.needs_read(now)).collect();
+        let mut due: Vec<_> = idle.filter(|(owner, entry)| entry.needs_read(now) || held_up.contains(owner)).collect();
         due.sort_by_key(|(_, entry)| entry.read_at);
 
         let mut rollouts = Vec::new();

@@ -11,7 +11,8 @@ use crate::pod::Target;
 use crate::report::Table;
 use crate::test_support::mk_pod;
 
-const LIMITS: RestartLimits = RestartLimits { in_flight: 1, interval: Duration::from_secs(60), allows_rollouts: true };
+const LIMITS: RestartLimits =
+    RestartLimits { in_flight: 1, interval: Some(Duration::from_secs(60)), allows_rollouts: true };
 
 fn at(seconds: u64) -> Timestamp {
     Timestamp((1_000_000 + seconds) * 1_000)
@@ -150,6 +151,65 @@ fn undone_timestamp_does_not_shorten_the_interval() {
     scheduler.on_restarted(workload(&pod, Some(40), 1), at(40));
     scheduler.on_read(&pod.owner, Ok(workload(&pod, None, 0)), at(41));
     assert_eq!([99, 100].map(|now| scheduler.state(&pod, at(now))), [RestartState::TooSoon, RestartState::Due]);
+}
+
+/// Restarts the workload whenever it is due, and returns the seconds. Each rollout ends at once.
+fn restart_times(scheduler: &mut Scheduler, mut last: Option<u64>, seconds: std::ops::Range<u64>) -> Vec<u64> {
+    let mut times = Vec::new();
+    for now in seconds {
+        // The API server's clock is behind by more than two quick restarts take.
+        let restarted_at = last.map(|last| last.to_string().into());
+        let pod = Request { restarted_at, created: at(now - 20), ..request("a", "web", None) };
+
+        scheduler.on_read(&pod.owner, Ok(workload(&pod, last, 0)), at(now));
+        if scheduler.state(&pod, at(now)) == RestartState::Due {
+            scheduler.on_restarted(workload(&pod, Some(now), 0), at(now));
+            last = Some(now);
+            times.push(now);
+        }
+        scheduler.start_steps(&[], at(now));
+    }
+
+    times
+}
+
+#[test]
+fn five_restarts_are_quick_and_come_back_after_a_rest() {
+    let scheduler = &mut Scheduler::new(RestartLimits::default(), at(0));
+
+    assert_eq!(restart_times(scheduler, None, 100..230), [100, 101, 102, 103, 104, 160, 220]);
+    assert_eq!(restart_times(scheduler, Some(220), 340..399), [340, 341]);
+    assert_eq!(restart_times(scheduler, Some(341), 2_000..2_059), [2_000, 2_001, 2_002, 2_003, 2_004]);
+}
+
+#[test]
+fn interval_of_the_user_is_the_only_limit() {
+    let limits = RestartLimits { interval: Some(Duration::from_secs(5)), ..LIMITS };
+    let times = restart_times(&mut Scheduler::new(limits, at(0)), None, 100..200);
+
+    assert_eq!(times, Vec::from_iter((100..200).step_by(5)));
+}
+
+#[test]
+fn new_leader_gives_no_new_quick_restarts() {
+    let scheduler = &mut Scheduler::new(RestartLimits::default(), at(110));
+
+    assert_eq!(restart_times(scheduler, Some(104), 110..230), [164, 224]);
+}
+
+#[test]
+fn report_of_a_new_pod_causes_one_read_of_its_rollout() {
+    let old = Request { since: at(101), ..request("a", "web", None) };
+    let new = Request { restarted_at: Some("100".into()), ..old.clone() };
+    let mut scheduler = scheduler([]);
+    scheduler.on_restarted(workload(&old, Some(100), 1), at(100));
+
+    assert_eq!(scheduler.start_steps(std::slice::from_ref(&old), at(101)), []);
+    assert_eq!(scheduler.start_steps(std::slice::from_ref(&new), at(101)), [Step::Read(old.owner.clone())]);
+
+    scheduler.on_read(&old.owner, Ok(workload(&old, Some(100), 1)), at(101));
+    scheduler.on_step_ended(&old.owner);
+    assert_eq!(scheduler.start_steps(&[new], at(102)), []);
 }
 
 #[test]

@@ -17,6 +17,12 @@ const STUCK_AFTER: Duration = Duration::from_secs(600);
 /// The interval, the start of a leader, a read, and the first patches of neighbours that hang.
 const DELAY_MAX: Duration = Duration::from_secs(150);
 
+/// In any time, a workload has at most this many restarts, plus one for each minute.
+const QUICK_RESTARTS: u64 = 5;
+
+/// For a report, a read and a round, if nothing else holds a restart up.
+const QUICK_DELAY_MAX: Duration = Duration::from_secs(20);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     /// An admission policy refuses each patch.
@@ -71,6 +77,8 @@ pub(super) struct Application {
     was_undone: bool,
     /// No user has undone, scaled or deleted anything. The numbers of a status do not show all progress after that.
     pub(super) is_undisturbed: bool,
+    /// It is the only workload of its first leader, and no user has changed it.
+    pub(super) is_alone: bool,
 }
 
 impl Application {
@@ -89,6 +97,7 @@ impl Application {
             due_since: None,
             was_undone: false,
             is_undisturbed: true,
+            is_alone: false,
         };
 
         for _ in 0..=spec.replicas {
@@ -198,6 +207,13 @@ impl Application {
 
         self.restarts_left = self.restarts_left.saturating_sub(1);
         self.restarts.push(now);
+        if (1..)
+            .zip(self.restarts.iter().rev())
+            .any(|(count, at)| count > QUICK_RESTARTS + now.since(*at).as_secs() / 60)
+        {
+            self.violate("Rate", "more than one restart a minute", now);
+        }
+
         self.due_since = None;
         self.workload.set_template(Template { restarted_at: Some(now), ..template }, now);
         self.workload.reconcile(now);
@@ -249,7 +265,9 @@ impl Application {
             is_possible && self.obstacle.is_none() && status.old_pods == 0 && self.reporting_pods().next().is_some();
         self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
 
-        if self.due_since.is_some_and(|since| since.plus(DELAY_MAX) < now) {
+        let is_quick = self.is_alone && (self.restarts.len() as u64) < QUICK_RESTARTS;
+        let delay_max = if is_quick { QUICK_DELAY_MAX } else { DELAY_MAX };
+        if self.due_since.is_some_and(|since| since.plus(delay_max) < now) {
             self.violate("Delay", "a restart waits without a reason", now);
         }
     }

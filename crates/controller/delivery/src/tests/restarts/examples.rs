@@ -126,6 +126,17 @@ async fn corrected_value_needs_no_stuck_rollout() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn secret_that_keeps_changing_causes_few_restarts() {
+    let rig = Rig::with(Spec { start_seconds: 1, ..Spec::HEALTHY }).await;
+    rig.keep_changing(600).await;
+    rig.run_for(70).await;
+
+    let restarts = rig.restarts("shop");
+    assert!(restarts[4] - restarts[0] <= 60, "{restarts:?}");
+    rig.ensure(15, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_start_is_not_interrupted() {
     let rig = Rig::changed(Spec { start_seconds: 250, ..Spec::HEALTHY }).await;
     rig.run_for(60).await;

@@ -100,6 +100,14 @@ impl Rig {
         }
     }
 
+    /// No pod would notice a change that is more frequent than its reports.
+    async fn keep_changing(&self, seconds: u64) {
+        for _ in 0..seconds / STEP {
+            self.change_secret(false);
+            self.run_for(STEP).await;
+        }
+    }
+
     fn violation(&self) -> Option<String> {
         self.api.applications.lock().iter().find_map(|(_, application)| application.violations.first().cloned())
     }

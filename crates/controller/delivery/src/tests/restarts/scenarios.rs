@@ -16,8 +16,14 @@ const QUIET_SECONDS: u64 = 2_200;
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
-    Change { is_wrong: bool },
-    Release { is_broken: bool },
+    Change {
+        is_wrong: bool,
+    },
+    /// The secret changes in each of this many steps.
+    Changes(u64),
+    Release {
+        is_broken: bool,
+    },
     Undo,
     DeletePod,
     Scale(usize),
@@ -42,6 +48,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
 
     let event = prop_oneof![
         5 => prop::bool::weighted(0.2).prop_map(|is_wrong| Event::Change { is_wrong }),
+        1 => (2..40_u64).prop_map(Event::Changes),
         3 => any::<bool>().prop_map(|is_broken| Event::Release { is_broken }),
         1 => Just(Event::Undo),
         1 => Just(Event::DeletePod),
@@ -62,10 +69,13 @@ async fn run(scenario: Scenario) -> Option<String> {
     let neighbours = scenario.neighbours.iter().map(|fault| Spec { fault: Some(*fault), ..Spec::HEALTHY });
     let mut rig = Rig::new(neighbours.chain([scenario.spec]).map(|spec| ("shop", spec))).await;
     let own = scenario.neighbours.len();
+    rig.api.with(own, |application| application.is_alone = own == 0);
+
     for (event, steps) in scenario.events {
         let now = rig.env.now();
         match event {
             Event::Change { is_wrong } => rig.change_secret(is_wrong),
+            Event::Changes(count) => rig.keep_changing(count * STEP).await,
             Event::Release { is_broken } => rig.api.with(own, |application| application.release(is_broken, now)),
             Event::Undo => rig.api.with(own, |application| application.undo(now)),
             Event::DeletePod => rig.api.with(own, |application| application.workload.delete_oldest_pod(now)),
@@ -75,7 +85,8 @@ async fn run(scenario: Scenario) -> Option<String> {
 
         rig.api.with(own, |application| {
             application.is_undisturbed &= !matches!(event, Event::Undo | Event::DeletePod | Event::Scale(_));
-            application.workload.reconcile(now);
+            application.is_alone &= matches!(event, Event::Change { .. } | Event::Changes(_));
+            application.workload.reconcile(rig.env.now());
         });
 
         rig.run_for(steps * STEP).await;
