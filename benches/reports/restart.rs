@@ -21,8 +21,6 @@ pub(super) const USER: &str = "bench-reports";
 pub(super) const ADDRESSES: u16 = 10_000;
 /// Their rollouts never finish, so they must fit into `restarts.inFlight`.
 const DEPLOYMENTS: u16 = 5;
-/// `keep` waits this long for further changes.
-const MERGE_MS: f64 = 1_000.0;
 const POLL: Duration = Duration::from_millis(5);
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -33,7 +31,7 @@ pub(super) async fn measure(rig: &Rig, controller: &Controller, report: &mut Rep
         times.push(until_patch(rig, controller, &account_token, n).await?);
     }
 
-    report.row("restart_p50_ms", quantile(&mut times, 0.5)?, "ms", Target::AtMost(1_000.0 + MERGE_MS), "-");
+    report.row("restart_p50_ms", quantile(&mut times, 0.5)?, "ms", Target::AtMost(250.0), "-");
     Ok(())
 }
 

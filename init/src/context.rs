@@ -64,6 +64,10 @@ impl Context {
         self.plan.as_ref().is_some_and(|plan| plan.discard_token)
     }
 
+    pub(crate) fn source_count(&self) -> usize {
+        self.plan.as_ref().map_or(0, |plan| plan.sources.len())
+    }
+
     pub(crate) fn restarts_on_change(&self) -> bool {
         matches!(self.config.on_change, Some(OnChange::Restart | OnChange::RestartContainers))
     }

@@ -34,8 +34,9 @@ use crate::files::{restart_mark, token_file};
 use crate::login::Login;
 use crate::{entropy, log};
 
-/// Timers stand still while the node is suspended, so the clocks are read this often. So is the annotation vault-refresh.
-const SLEEP_MAX: Duration = Duration::from_secs(1);
+/// The annotation vault-refresh is read this often. inotify would take one of the 128 instances that a user has on the
+/// whole node. The clocks are read too, because timers stand still while the node is suspended.
+const SLEEP_MAX: Duration = Duration::from_millis(250);
 
 type End = ControlFlow<Result<(), ExitError>>;
 
@@ -108,7 +109,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         reports: ReportSender::new(Arc::clone(&context), seed),
         warnings: ValueWarnings::default(),
         summary_log: SummaryLog::default(),
-        refresh: Refresh::new(&context, seed),
+        refresh: Refresh::new(&context),
         container_starts: ContainerStarts::default(),
         edits: Edits::open(context.plan.as_deref())?,
         context,

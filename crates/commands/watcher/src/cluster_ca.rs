@@ -7,6 +7,7 @@ use api_clients::kubeconfig::{self, KubeconfigFlags};
 use kube::Config;
 use tokio::time::sleep;
 use util::causes::with_causes;
+use util::log_limit::LogLimit;
 
 use super::USER_AGENT;
 
@@ -21,7 +22,24 @@ pub(super) fn read() -> Cas {
 }
 
 /// `in_use` is from before the clusters have got their client.
-pub(super) async fn follow(mut in_use: Cas, flags: &KubeconfigFlags, clusters: &[&Cluster]) -> ! {
+pub(super) async fn follow(in_use: Cas, flags: &KubeconfigFlags, clusters: &[&Cluster]) -> ! {
+    let connect = async || {
+        let client = kubeconfig::client(flags, USER_AGENT).await.map_err(|error| with_causes(&error))?;
+
+        clusters.iter().for_each(|cluster| cluster.replace_client(&client));
+        Ok(())
+    };
+
+    connect_after_changes(in_use, read, connect).await
+}
+
+async fn connect_after_changes(
+    mut in_use: Cas,
+    read: impl Fn() -> Cas,
+    mut connect: impl AsyncFnMut() -> Result<(), String>,
+) -> ! {
+    let warnings = LogLimit::<String>::default();
+
     loop {
         sleep(READ_INTERVAL).await;
 
@@ -29,17 +47,35 @@ pub(super) async fn follow(mut in_use: Cas, flags: &KubeconfigFlags, clusters: &
         if current.is_none() || current == in_use {
             continue;
         }
-        in_use = current;
 
-        match kubeconfig::client(flags, USER_AGENT).await {
-            Ok(client) => {
-                clusters.iter().for_each(|cluster| cluster.replace_client(&client));
+        match connect().await {
+            Ok(()) => {
+                in_use = current;
                 tracing::info!("the CA of the cluster has changed");
             }
-            Err(error) => tracing::warn!(
-                "the CA of the cluster has changed, but the old one stays in use: {}",
-                with_causes(&error)
-            ),
+            Err(cause) if warnings.admit(&cause).is_some() => {
+                tracing::warn!("the CA of the cluster has changed, but cannot be used yet: {cause}. Trying again");
+            }
+            Err(_) => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn new_ca_is_tried_until_it_works() {
+        let mut tries = 0;
+        let connect = async || {
+            tries += 1;
+            if tries < 3 { Err("no token file".to_owned()) } else { Ok(()) }
+        };
+
+        let following = connect_after_changes(Some(vec![vec![1]]), || Some(vec![vec![2]]), connect);
+        let _never_ends = tokio::time::timeout(READ_INTERVAL * 10, following).await;
+
+        assert_eq!(tries, 3);
     }
 }

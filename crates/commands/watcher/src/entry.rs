@@ -184,6 +184,10 @@ impl Entry {
         has_fault
     }
 
+    pub(super) fn needs_log_for_refresh(&self) -> bool {
+        self.wanted_refresh.is_some() && self.seen_at() < self.changed_at
+    }
+
     /// Returns the value to set, once a log from after the change shows that the sidecar needs it.
     pub(super) fn due_refresh(&self, now: Instant) -> Option<&str> {
         let value = self.wanted_refresh.as_deref()?;

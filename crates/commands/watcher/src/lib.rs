@@ -8,6 +8,7 @@
 //! | `pods.rs`, `logs.rs`, `vault.rs` | the loops that bring facts |
 //! | `refresh.rs` | the loop that patches pods |
 //! | `selector.rs` | which pods that loop may patch |
+//! | `pace.rs` | when a loop makes its next pass |
 //! | `cluster_ca.rs` | the loop that follows a new CA of the cluster |
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
 //! | `vault_schedule.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
@@ -21,6 +22,7 @@ mod entry;
 mod flags;
 mod logs;
 mod metrics;
+mod pace;
 mod patches;
 mod pods;
 mod refresh;
@@ -56,7 +58,7 @@ use self::vault::Session;
 
 const USER_AGENT: &str = concat!("kubernetes-vault-watcher/", env!("CARGO_PKG_VERSION"));
 
-/// Each loop looks this often for work that is due. A change passes three loops before its patch.
+/// Each loop looks this often for work that is due, unless another one wakes it.
 const TICK: Duration = Duration::from_millis(200);
 
 /// A snapshot visits each pod, and no Prometheus scrapes more often.
@@ -129,9 +131,11 @@ async fn follow(flags: &Flags, namespace: Option<&str>, snapshots: watch::Sender
 }
 
 async fn judge(state: &RefCell<State>) -> ! {
+    let pace = state.borrow().judge_pace.clone();
+
     loop {
         state.borrow_mut().judge(Instant::now(), now_seconds());
-        sleep(TICK).await;
+        pace.pause().await;
     }
 }
 

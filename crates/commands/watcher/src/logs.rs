@@ -2,15 +2,15 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::pin::pin;
 
 use api_clients::clock::now_seconds;
 use api_clients::cluster::{Cluster, LOGS_PER_NODE, Log, NODES_AT_ONCE, Node, PodReference};
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::Instant;
 use util::log_limit::LogLimit;
 
-use super::TICK;
 use super::entry::LogRead;
 use super::state::State;
 
@@ -29,15 +29,17 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let mut busy_nodes = BTreeSet::new();
     let mut waiting = Vec::new();
 
-    let mut ticks = interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // It outlives a pass, so that reads which keep ending do not delay the next one.
+    let pace = state.borrow().log_pace.clone();
+    let mut pause = pin!(pace.pause());
 
     loop {
         tokio::select! {
             Some(node) = reading.next() => {
                 busy_nodes.remove(&node);
             }
-            _ = ticks.tick(), if waiting.is_empty() => {
+            () = &mut pause, if waiting.is_empty() => {
+                pause.set(pace.pause());
                 waiting = Vec::from_iter(state.borrow().due_logs(Instant::now(), &busy_nodes));
             }
         }

@@ -10,10 +10,9 @@ use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
 use api_clients::rate_limit::RateLimit;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use util::log_limit::LogLimit;
 
-use super::TICK;
 use super::patches::Outcome;
 use super::state::State;
 
@@ -34,6 +33,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
     let refresher = Refresher { cluster, state, rate_limit, warnings: LogLimit::default() };
 
+    let pace = state.borrow().refresh_pace.clone();
     let mut turns = FuturesUnordered::new();
     let mut busy_namespaces = BTreeSet::new();
     let mut last_namespace = String::new();
@@ -50,7 +50,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
             Some(namespace) = turns.next() => {
                 busy_namespaces.remove(&namespace);
             }
-            () = sleep(TICK) => {}
+            () = pace.pause() => {}
         }
     }
 }

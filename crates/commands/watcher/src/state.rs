@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
+use super::pace::Pace;
 use super::patches::{Attempt, Outcome};
 use super::vault_schedule::VaultSchedule;
 
@@ -31,6 +32,9 @@ pub(super) struct State {
     pub(super) vault: Contact,
     pub(super) vault_schedule: VaultSchedule,
     pub(super) refreshes: BTreeMap<Outcome, u64>,
+    pub(super) judge_pace: Pace,
+    pub(super) log_pace: Pace,
+    pub(super) refresh_pace: Pace,
     answers: Answers,
     selection: Selection,
     /// Answers that have changed since the pods were judged.
@@ -94,6 +98,9 @@ impl State {
             vault: Contact::default(),
             vault_schedule: VaultSchedule::new(refresh_interval),
             refreshes: BTreeMap::new(),
+            judge_pace: Pace::default(),
+            log_pace: Pace::default(),
+            refresh_pace: Pace::default(),
             selection: Selection::new(None, &answers.namespace, false),
             answers,
             changed_sources: BTreeSet::new(),
@@ -194,6 +201,10 @@ impl State {
             log.line = Err(format!("the summaries of this namespace have more than {mib} MiB"));
         }
 
+        if entry.needs_log_for_refresh() {
+            self.judge_pace.wake();
+        }
+
         let problem = log.line.as_ref().err().cloned();
         entry.set_log(log);
         namespace.summary_bytes += entry.log_bytes();
@@ -212,6 +223,7 @@ impl State {
         if self.answers.by_source.get(&source.to_string()) != Some(&answer) {
             self.answers.by_source.insert(source.to_string(), answer);
             self.changed_sources.insert(source.clone());
+            self.judge_pace.wake();
         }
     }
 
@@ -242,6 +254,12 @@ impl State {
                 for source in entry.sources.keys() {
                     self.vault_schedule.ask_again(source, entry.seen_at());
                 }
+            }
+
+            if entry.needs_log_for_refresh() {
+                self.log_pace.wake();
+            } else if entry.due_refresh(now).is_some() {
+                self.refresh_pace.wake();
             }
         }
     }

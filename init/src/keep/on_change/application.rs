@@ -63,7 +63,7 @@ impl Application {
             Err(_) => version.clone(),
         };
 
-        let sources = vec![Source::default(); context.plan.as_ref().map_or(0, |plan| plan.sources.len())];
+        let sources = vec![Source::default(); context.source_count()];
         Ok(Self { context, was_outdated: version != known_version, version, known_version, sources })
     }
 

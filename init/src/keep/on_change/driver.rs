@@ -69,7 +69,7 @@ impl ChangeDriver {
     pub(crate) fn open(context: Arc<Context>, volumes: Option<&Volumes>, seed: u64) -> Result<Self, ExitError> {
         let mode = match &context.config.on_change {
             None => Mode::OnlyFiles,
-            Some(OnChange::Reload(url)) => Mode::Reload(ReloadSender::new(url.clone(), seed)),
+            Some(OnChange::Reload(url)) => Mode::Reload(ReloadSender::new(url.clone(), context.source_count(), seed)),
             Some(OnChange::Restart) => Mode::Rollout(Rollout::default()),
             Some(OnChange::RestartContainers) => Mode::InPlace(InPlace::open(Arc::clone(&context), seed)?),
         };

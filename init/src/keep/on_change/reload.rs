@@ -3,27 +3,27 @@
 use std::time::Duration;
 
 use crate::clock::Time;
-use crate::keep::report::reporter::MERGE_TIME;
 use crate::keep::retry::{Jitter, Retry};
 
 /// For one request. Prometheus answers only when it has read all its files.
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) struct Reload {
+    merge_time: Duration,
     due: Option<Time>,
     retry: Retry,
     jitter: Jitter,
 }
 
 impl Reload {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self { due: None, retry: Retry::default(), jitter: Jitter(seed) }
+    pub(crate) fn new(merge_time: Duration, seed: u64) -> Self {
+        Self { merge_time, due: None, retry: Retry::default(), jitter: Jitter(seed) }
     }
 
     /// `outdated`: the files have changed since the start of the last request that the application accepted. Returns the
     /// time limit of a request that must start now.
     pub(crate) fn step(&mut self, outdated: bool, now: Time) -> Option<Duration> {
-        self.due = outdated.then(|| self.due.unwrap_or(now + MERGE_TIME));
+        self.due = outdated.then(|| self.due.unwrap_or(now + self.merge_time));
         if self.wake_at().is_none_or(|at| now < at) {
             return None;
         }

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use super::application::Application;
 use super::reload::Reload;
 use crate::clock::{Clocks, Time};
+use crate::keep::report::reporter::merge_time;
 use crate::log;
 use crate::net::reload_url::ReloadUrl;
 
@@ -18,8 +19,8 @@ pub(super) struct ReloadSender {
 }
 
 impl ReloadSender {
-    pub(super) fn new(url: ReloadUrl, seed: u64) -> Self {
-        Self { url, schedule: Reload::new(seed), requests: JoinSet::new(), has_reloaded: false }
+    pub(super) fn new(url: ReloadUrl, secrets: usize, seed: u64) -> Self {
+        Self { url, schedule: Reload::new(merge_time(secrets), seed), requests: JoinSet::new(), has_reloaded: false }
     }
 
     /// Returns whether the application has just loaded the latest files.

@@ -12,6 +12,12 @@ use crate::keep::retry::{Jitter, Retry};
 /// Changes that `keep` notices within this time become one report, or one reload.
 pub(crate) const MERGE_TIME: Duration = Duration::from_secs(1);
 
+/// A script may write several secrets in a row, and the application must not start with a part of them. One secret
+/// changes in one write.
+pub(crate) fn merge_time(secrets: usize) -> Duration {
+    if secrets > 1 { MERGE_TIME } else { Duration::ZERO }
+}
+
 /// A shorter failure is not reported: the third try of a request comes within it.
 pub(crate) const FAILURE_MIN: Duration = Duration::from_secs(5);
 
@@ -56,6 +62,8 @@ impl Conditions {
 pub(crate) struct Reporter {
     /// The next step adds these. They need an Event, but must not stop a restart.
     pub(crate) warnings: Report,
+    /// Before the first request for a restart.
+    pub(crate) merge_time: Duration,
     health: Health,
     failing_since: Option<Time>,
     /// What holds since the last step.
@@ -77,6 +85,7 @@ impl Reporter {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
             warnings: Report::default(),
+            merge_time: MERGE_TIME,
             health: Health::default(),
             failing_since: None,
             current: Conditions::default(),
@@ -164,6 +173,7 @@ impl Reporter {
 
     fn send_at(&self) -> Option<Time> {
         let due = match self.differs_since {
+            Some(since) if self.current.asks_for_restart() && !self.accepted.outdated => since + self.merge_time,
             Some(since) => since + MERGE_TIME,
             None if self.current == Conditions::default() => return None,
             None => self.repeat_at,
@@ -253,6 +263,15 @@ mod tests {
     fn any_failure_is_part_of_a_request_to_restart() {
         let reports = run(&mut Reporter::new(1), (SEALED, true), 0, 2, ReportAnswer::Accepted);
         assert_eq!(reports, [(1, "outdated&failure=vault-unavailable".to_owned())]);
+    }
+
+    #[test]
+    fn only_a_pod_with_several_secrets_waits_for_more_changes() {
+        for (secrets, second) in [(1, 0), (2, 1)] {
+            let reporter = &mut Reporter { merge_time: merge_time(secrets), ..Reporter::new(1) };
+
+            assert_eq!(run(reporter, (HEALTHY, true), 0, 2, ReportAnswer::Accepted), [(second, "outdated".into())]);
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use tokio::task::{JoinError, JoinSet};
 use wire::proof::CALL_PORT;
 use wire::report::Report;
 
-use super::reporter::{ReportAnswer, Reporter};
+use super::reporter::{ReportAnswer, Reporter, merge_time};
 use super::restartable::{self, RestartAnswers, read_restartable};
 use crate::clock::{Clocks, Time};
 use crate::context::Context;
@@ -28,7 +28,10 @@ pub(crate) struct ReportSender {
 impl ReportSender {
     pub(crate) fn new(context: Arc<Context>, seed: u64) -> Self {
         let restart_answers = RestartAnswers::new(read_restartable(&context.config.credentials_path));
-        Self { context, reporter: Reporter::new(seed), requests: JoinSet::new(), restart_answers, has_logged: false }
+        let mut reporter = Reporter::new(seed);
+        reporter.merge_time = merge_time(context.source_count());
+
+        Self { context, reporter, requests: JoinSet::new(), restart_answers, has_logged: false }
     }
 
     pub(crate) fn step(&mut self, health: Health, warnings: Report, needs_rollout: bool, now: Time) {

@@ -17,11 +17,11 @@ const FILE: &str = "refresh";
 /// Kubernetes allows a pod this much in all its annotations.
 const BYTES_MAX: usize = 256 << 10;
 
-/// Each pod waits a random part of this time, so that Vault does not get all reads at once.
-const SPREAD_MILLIS: u64 = 2_000;
+/// The average time between two rounds. A user who may annotate pods must not be able to flood Vault.
+const AVERAGE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The least time between two rounds. A user who may annotate pods must not be able to flood Vault.
-const INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// This many rounds need not wait for that, so that a correction arrives as fast as the wrong value.
+const QUICK_ROUNDS: u32 = 3;
 
 pub(crate) struct Refresh {
     path: Option<PathBuf>,
@@ -31,12 +31,12 @@ pub(crate) struct Refresh {
 }
 
 impl Refresh {
-    pub(crate) fn new(context: &Context, seed: u64) -> Self {
+    pub(crate) fn new(context: &Context) -> Self {
         let path = match &context.config.login {
             LoginMethod::AppRole(_) => context.identity_volume.as_ref().map(|volume| volume.path.join(FILE)),
             LoginMethod::ServiceAccount(account) => Some(account.token_path.with_file_name(FILE)),
         };
-        Self { path, started_for: None, schedule: Schedule::new(Duration::from_millis(seed % SPREAD_MILLIS)) }
+        Self { path, started_for: None, schedule: Schedule::default() }
     }
 
     /// Reads the annotation, and returns whether a round starts now.
@@ -60,38 +60,33 @@ impl Refresh {
     }
 }
 
+#[derive(Default)]
 struct Schedule {
-    delay: Duration,
     value_hash: Option<u64>,
-    /// The round at the start does not delay the round for the first edit.
-    has_seen_edit: bool,
     due: Option<Time>,
-    not_before: Time,
+    /// From then on, all quick rounds are available again.
+    rested_at: Time,
 }
 
 impl Schedule {
-    fn new(delay: Duration) -> Self {
-        Self { delay, value_hash: None, has_seen_edit: false, due: None, not_before: Time::ZERO }
-    }
-
     fn observe(&mut self, value: &[u8], now: Time) {
         let mut hasher = DefaultHasher::new();
         hasher.write(value);
 
         let earlier = self.value_hash.replace(hasher.finish());
         let is_edit = earlier.is_some() && earlier != self.value_hash;
-        self.has_seen_edit |= is_edit;
 
         // The first value may have been set after the last read, while `keep` did not run.
         if is_edit || (earlier.is_none() && !value.is_empty()) {
-            self.due.get_or_insert((now + self.delay).max(self.not_before));
+            let earliest = self.rested_at.saturating_sub(AVERAGE_INTERVAL * (QUICK_ROUNDS - 1));
+            self.due.get_or_insert(earliest.max(now));
         }
     }
 
     fn take_round(&mut self, now: Time) -> bool {
         let starts = self.due.take_if(|due| *due <= now).is_some();
-        if starts && self.has_seen_edit {
-            self.not_before = now + INTERVAL_MIN;
+        if starts {
+            self.rested_at = self.rested_at.max(now) + AVERAGE_INTERVAL;
         }
         starts
     }
@@ -103,7 +98,7 @@ mod tests {
 
     /// The seconds of all rounds within a minute.
     fn rounds(value_at: fn(u64) -> String) -> Vec<u64> {
-        let mut schedule = Schedule::new(Duration::from_secs(1));
+        let mut schedule = Schedule::default();
         let starts_round = |second: &u64| {
             schedule.observe(value_at(*second).as_bytes(), Duration::from_secs(*second));
             schedule.take_round(Duration::from_secs(*second))
@@ -114,11 +109,11 @@ mod tests {
     #[test]
     fn only_a_value_causes_a_round_at_the_start() {
         assert_eq!(rounds(|_| String::new()), [0; 0]);
-        assert_eq!(rounds(|_| "a".to_owned()), [1]);
+        assert_eq!(rounds(|_| "a".to_owned()), [0]);
     }
 
     #[test]
-    fn edits_cause_one_round_in_ten_seconds_and_one_after_the_last() {
-        assert_eq!(rounds(|second| second.clamp(2, 15).to_string()), [1, 4, 14, 24]);
+    fn edits_cause_three_quick_rounds_and_one_after_the_last() {
+        assert_eq!(rounds(|second| second.clamp(2, 15).to_string()), [0, 3, 4, 10, 20]);
     }
 }
