@@ -1,6 +1,6 @@
   # Replaces injection/mutating/0-login.yaml for the label vault-role: docs/service-account-login.md.
   #
-  # It has two more settings: loginAudience and vaultCaSources. `calls` says whether the pod may report.
+  # It has three more settings: isKubernetesAuth, loginAudience and vaultCaSources. `calls` says whether the pod may report.
 
   - name: role
     expression: variables.options.?role.orValue(object.metadata.labels['pod.boostport.com/vault-role'])
@@ -10,6 +10,10 @@
   # Only `keep` reports.
   - name: reports
     expression: variables.calls && variables.keep
+  # OpenBao renews a token only while the service account token of its login is valid. Kubernetes auth refuses that
+  # once the pod is deleted. JWT auth cannot, so it must not get a long one.
+  - name: loginSeconds
+    expression: "variables.isKubernetesAuth ? 365 * 86400 : variables.identitySeconds"
   # Each token has its own volume, so that neither is sent in place of the other. The pod starts without the
   # controller's CA, because its login needs no controller.
   - name: loginVolumes
@@ -17,7 +21,7 @@
       [{'name': dyn('vault-login'), 'projected': dyn({'sources':
         [dyn({'serviceAccountToken': {
           ?'audience': optional.ofNonZeroValue(dyn(variables.loginAudience)),
-          'expirationSeconds': dyn(variables.identitySeconds),
+          'expirationSeconds': dyn(variables.loginSeconds),
           'path': dyn('token')
         }})] + dyn(variables.vaultCaSources) + dyn(variables.refreshSources)
       })}] +

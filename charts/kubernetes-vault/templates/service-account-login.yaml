@@ -20,6 +20,14 @@
 {{- if and (hasKey $variables "VAULT_ADDR") (not .Values.vault.addr) -}}
 {{- fail "vault.addr is missing: with serviceAccountLogin.enabled, pods connect to Vault by themselves, and need its address" -}}
 {{- end -}}
+{{- $isOurs := has $values.audience (list "kubernetes-vault-applications" "kubernetes-vault-login") -}}
+{{- $method := $values.method | default (ternary "jwt" (get $variables "VAULT_AUTH_MOUNT") $isOurs) -}}
+{{- if not (has $method (list "kubernetes" "jwt")) -}}
+{{- fail "serviceAccountLogin.method is missing: set it to kubernetes or jwt, as `vault auth list` shows for the mount. If pods use both, set jwt" -}}
+{{- end -}}
+{{- if and $isOurs (eq $method "kubernetes") -}}
+{{- fail (printf "serviceAccountLogin.method is kubernetes, but the audience %s belongs to JWT auth: delete that value" $values.audience) -}}
+{{- end -}}
 {{- range $name, $value := $variables }}{{ if $value }}{{ $env = append $env (dict "name" $name "value" $value) }}{{ end }}{{ end -}}
 {{- include "kubernetes-vault.mutatingPolicy" (dict
   "root" .
@@ -29,6 +37,7 @@
   "settings" (dict
     "calls" (and .Values.controller.enabled .Values.calls.enabled $values.rolesHaveAudience | default false)
     "env" $env
+    "isKubernetesAuth" (eq $method "kubernetes")
     "loginAudience" ($values.audience | default "")
     "vaultCaSources" $sources)) -}}
 {{- end -}}

@@ -66,6 +66,19 @@ pub(crate) struct LoginAnswer {
     /// Zero: no limit.
     #[serde(default)]
     pub(crate) num_uses: usize,
+    metadata: Option<Metadata>,
+}
+
+#[derive(Deserialize)]
+struct Metadata {
+    service_account_secret_name: Option<IgnoredAny>,
+}
+
+impl LoginAnswer {
+    /// Kubernetes auth always sends this key, and no claim of a pod's token has that meaning.
+    pub(crate) fn is_from_kubernetes_auth(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| metadata.service_account_secret_name.is_some())
+    }
 }
 
 impl Vault {

@@ -1,4 +1,4 @@
-//! The login with the pod's service account. `tests/manifests/service_account/` has the errors of a real Vault.
+//! The login with the pod's service account. `tests/subjects/service_account/` has the errors of a real Vault.
 
 use tempfile::TempDir;
 
@@ -71,6 +71,49 @@ sandboxed_test!(token_for_the_controller_never_logs_in, async {
         assert!(end.code == Some(11) && end.message.contains(words), "{}", end.message);
     }
     assert_eq!(vault.connections(), 0);
+});
+
+sandboxed_test!(long_token_of_the_label_is_only_for_kubernetes_auth, async {
+    for (metadata, seconds, from_label, code) in [
+        (r#"{"service_account_secret_name":""}"#, 31_536_000, "true", 0),
+        (r#"{"role":"web"}"#, 31_536_000, "true", 11),
+        (r#"{"role":"web"}"#, 432_000, "true", 0),
+        (r#"{"role":"web"}"#, 31_536_000, "", 0),
+    ] {
+        let login = format!(r#"{{"auth":{{"client_token":"{CLIENT_TOKEN}","metadata":{metadata}}}}}"#);
+        let vault =
+            FakeVault::start(move |path, _| if path == LOGIN { Answer::Json(200, login.clone()) } else { good(path) })
+                .await;
+
+        let pod = Pod::new(&vault);
+        let claims = wire::base64_encode(format!(r#"{{"aud":["vault"],"nbf":1,"exp":{}}}"#, 1 + seconds).as_bytes());
+        std::fs::write(&pod.token_path, format!("header.{}.CANARY", claims.replace('=', ""))).unwrap();
+
+        let end = pod.init(&[("SETTINGS_FROM_LABEL", from_label)]).end().await;
+        let is_refused = end.message.contains("serviceAccountLogin.method to jwt");
+        let is_revoked = vault.paths().iter().any(|path| path.contains(REVOKE));
+        assert_eq!((end.code, is_refused, is_revoked), (Some(code), code != 0, code != 0), "{}", end.log);
+    }
+});
+
+sandboxed_test!(expired_login_is_named_and_blames_no_policy, async {
+    let vault = FakeVault::start(|path, n| match path {
+        LOGIN => {
+            let auth = format!(r#""client_token":"hvs.CANARY-{n}","lease_duration":2,"renewable":true"#);
+            Answer::Json(200, format!(r#"{{"auth":{{{auth}}}}}"#))
+        }
+        // OpenBao 2.7.3 has these words.
+        RENEW => errors(403, "failed to renew entry: invalid expiration time (exp) claim: token is expired"),
+        _ => Answer::Json(200, r#"{"data":{"ttl":2}}"#.to_owned()),
+    })
+    .await;
+
+    let pod = Pod::new(&vault);
+    let keep = pod.run(pod.init(&[]).end().await.directory, &[], &["keep"]);
+    vault.wait_until(|| vault.tokens_at(RENEW).iter().any(|token| token == "hvs.CANARY-1")).await;
+
+    let log = keep.stop().await.log;
+    assert!(log.contains("service account token of its login has expired") && !log.contains("policy"), "{log}");
 });
 
 sandboxed_test!(error_never_repeats_the_token, async {

@@ -26,6 +26,13 @@ const TOKEN_IS_UNKNOWN: [&str; 2] = ["invalid token", "bad token"];
 /// Vault answers 500 with this error, although it works.
 const PAST_MAX_TTL: [&str; 1] = ["past the max TTL"];
 
+/// OpenBao's Kubernetes auth checks the service account token of the login again at each renewal.
+const LOGIN_HAS_EXPIRED: [&str; 1] = ["invalid expiration time (exp) claim"];
+
+const LOGIN_REMEDY: &str = "The service account token of its login has expired, so the pod logs in again, and replaces its dynamic \
+     credentials. Set the chart's serviceAccountLogin.method to kubernetes, or raise expirationSeconds with manual injection. \
+     The API server may limit that time with --service-account-max-token-expiration.";
+
 /// What earlier answers have shown about the pod's role. All tokens of a pod have the same role.
 #[derive(Default)]
 pub(crate) struct Role {
@@ -133,7 +140,7 @@ impl TokenRequest {
     }
 
     fn failed(&self, verb: &str, error: &VaultError) -> Answer {
-        let remedy = error.remedy().unwrap_or_default();
+        let remedy = if error.contains(&LOGIN_HAS_EXPIRED) { LOGIN_REMEDY } else { error.remedy().unwrap_or_default() };
         log::error(format!("Cannot {verb} {}: {}. {remedy}", self.name, error.text()).trim_end());
         classify(error)
     }
@@ -164,7 +171,7 @@ pub(crate) async fn is_token_revoked(config: &Config, limit: Duration) -> bool {
 pub(crate) fn classify(error: &VaultError) -> Answer {
     match error {
         _ if error.contains(&TOKEN_IS_UNKNOWN) => Answer::Unknown,
-        _ if error.contains(&PAST_MAX_TTL) => Answer::Refused,
+        _ if error.contains(&PAST_MAX_TTL) || error.contains(&LOGIN_HAS_EXPIRED) => Answer::Refused,
         VaultError::Refused { status: 403, .. } => Answer::Forbidden,
         VaultError::Refused { .. } => Answer::Refused,
         VaultError::Untrusted(_) => Answer::Untrusted,

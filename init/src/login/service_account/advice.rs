@@ -95,6 +95,15 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
     }
 }
 
+/// The chart has taken the mount for Kubernetes auth.
+pub(super) fn of_long_life(login: &ServiceAccount) -> String {
+    format!(
+        "auth/{} is not Kubernetes auth, so it would accept this pod's service account token long after the pod is deleted. \
+         Set the chart's serviceAccountLogin.method to jwt, and replace the pod.",
+        login.mount
+    )
+}
+
 /// The remedy, if Vault's error names the cause. Kubernetes auth and JWT auth have different words for it.
 fn named_cause(login: &ServiceAccount, claims: &Claims, error: &VaultError) -> Option<String> {
     let ServiceAccount { mount, role, .. } = login;

@@ -14,7 +14,7 @@ pub(super) struct AccountToken {
     pub(super) claims: Claims,
 }
 
-/// Not verified: they only explain Vault's errors.
+/// Not verified: they only explain Vault's errors, and those of the pod's settings.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Claims {
@@ -25,6 +25,9 @@ pub(super) struct Claims {
     pub(super) nbf: Option<i64>,
     pub(super) exp: Option<i64>,
 }
+
+/// The admission policy asks for no more, unless the chart's values say that the mount is Kubernetes auth.
+const SHORT_LIFE_SECONDS_MAX: i64 = 5 * 86_400;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum TokenError {
@@ -51,6 +54,10 @@ impl AccountToken {
 }
 
 impl Claims {
+    pub(super) fn is_long_lived(&self) -> bool {
+        self.nbf.zip(self.exp).is_some_and(|(start, end)| end.saturating_sub(start) > SHORT_LIFE_SECONDS_MAX)
+    }
+
     /// The namespace and the name of the service account.
     pub(super) fn account(&self) -> (&str, &str) {
         let account = self.sub.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split_once(':'));

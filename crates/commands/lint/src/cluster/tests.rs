@@ -14,7 +14,7 @@ fn needed(snapshot: &mut Snapshot, pod: &Value) -> Option<Value> {
 
 #[test]
 fn admitted_pod_has_the_findings_of_its_manifest() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/manifests/injection/golden");
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/subjects/injection/golden");
     let map = json!({"kind": "ConfigMap", "metadata": {"name": "web"}, "data": {"app.yaml": "a ${vault:secret/a}"}});
     let objects = [map, secret("db", &[("password", "a=${vault:secret/a#k};b")])];
     let findings = |pod: Value| codes(&[&objects[..], &[pod]].concat());

@@ -121,6 +121,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "imagePullPolicy": "IfNotPresent",
         "imagePullSecrets": [],
         "label": label,
+        "isKubernetesAuth": false,
         "loginAudience": "",
         "marker": marker,
         "resources": {},

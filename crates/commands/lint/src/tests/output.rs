@@ -61,9 +61,9 @@ NAMESPACE  WORKLOAD        SERVICE-ACCOUNT  ROLE  PATH            KEY
 #[test]
 fn references_of_an_admitted_pod_are_listed() {
     let list = |text: &str| documents(&run(&["--references", "-o=json"], text).out)[0]["references"].take();
-    let before = list(include_str!("../../../../../tests/manifests/injection/golden/pods/variables.yaml"));
+    let before = list(include_str!("../../../../../tests/subjects/injection/golden/pods/variables.yaml"));
     assert_eq!(before[0]["login"], "approle");
-    assert_eq!(list(include_str!("../../../../../tests/manifests/injection/golden/results/variables.yaml")), before);
+    assert_eq!(list(include_str!("../../../../../tests/subjects/injection/golden/results/variables.yaml")), before);
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn outline(pod: &Value) -> Value {
 
 #[test]
 fn golden_pods_get_the_api_servers_results() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/manifests/injection/golden");
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/subjects/injection/golden");
     for entry in std::fs::read_dir(golden.join("pods")).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         let read = |directory: &str| std::fs::read_to_string(golden.join(directory).join(&name)).unwrap();
