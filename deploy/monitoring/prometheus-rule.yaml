@@ -13,7 +13,9 @@ spec:
     - name: kubernetes-vault-delivery
       rules:
         - alert: KubernetesVaultAbsent
-          expr: absent(kubernetesvault_build_info)
+          expr: |
+            absent(kubernetesvault_build_info)
+            or count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
           for: 5m
           labels:
             severity: critical
@@ -23,8 +25,8 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultabsent
         - alert: KubernetesVaultNoLeader
           expr: |
-            max by (namespace, job) (kubernetesvault_raft_leader_known) == 0
-            or max by (namespace, job) (kubernetesvault_raft_voters_reachable / kubernetesvault_raft_voters) <= 0.5
+            max by (cluster, namespace, job) (kubernetesvault_raft_leader_known) == 0
+            or max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable / kubernetesvault_raft_voters) <= 0.5
           for: 1m
           labels:
             severity: critical
@@ -34,9 +36,9 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultnoleader
         - alert: KubernetesVaultNothingDelivered
           expr: |
-            max by (namespace, job) (kubernetesvault_waiting_pods) >= 3
-            and max by (namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 60
-            and sum by (namespace, job) (increase(kubernetesvault_delivery_seconds_count[5m])) == 0
+            max by (cluster, namespace, job) (kubernetesvault_waiting_pods) >= 3
+            and max by (cluster, namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 60
+            and sum by (cluster, namespace, job) (increase(kubernetesvault_delivery_seconds_count[5m])) == 0
           for: 1m
           labels:
             severity: critical
@@ -45,7 +47,7 @@ spec:
             description: '{{ $value }} pods wait. kubernetes-vault in {{ $labels.namespace }} has delivered nothing for five minutes.'
             runbook_url: docs/runbooks.md#kubernetesvaultnothingdelivered
         - alert: KubernetesVaultPodsWaiting
-          expr: max by (namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 120
+          expr: max by (cluster, namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 120
           for: 1m
           labels:
             severity: warning
@@ -55,9 +57,9 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultpodswaiting
         - alert: KubernetesVaultPushesFail
           expr: |
-            sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m]))
-              > 0.2 * sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome!="busy"}[10m]))
-            and sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m])) > 5
+            sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m]))
+              > 0.2 * sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome!="busy"}[10m]))
+            and sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m])) > 5
           for: 5m
           labels:
             severity: warning
@@ -66,7 +68,7 @@ spec:
             description: '{{ $value | humanize }} pushes from {{ $labels.namespace }} failed in the last ten minutes. Pods get their secret_id late or not at all.'
             runbook_url: docs/runbooks.md#kubernetesvaultpushesfail
         - alert: KubernetesVaultPodsRefused
-          expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
+          expr: max by (cluster, namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
           for: 15m
           labels:
             severity: info
@@ -75,7 +77,7 @@ spec:
             description: '{{ $value }} pending pods get no secret_id until they are corrected. The SecretIdNotDelivered or AppRoleNotAllowed Event on each pod gives the reason.'
             runbook_url: docs/runbooks.md#kubernetesvaultpodsrefused
         - alert: KubernetesVaultPodsNotInjected
-          expr: max by (namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
+          expr: max by (cluster, namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
           for: 5m
           labels:
             severity: warning
@@ -96,9 +98,9 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultvaultunusable
         - alert: KubernetesVaultVaultErrors
           expr: |
-            sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m]))
-              > 0.1 * sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_requests_total[10m]))
-            and sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m])) > 5
+            sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m]))
+              > 0.1 * sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_requests_total[10m]))
+            and sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m])) > 5
           for: 5m
           labels:
             severity: warning
@@ -107,7 +109,7 @@ spec:
             description: '{{ $value | humanize }} requests for a secret_id from {{ $labels.namespace }} failed in the last ten minutes because of Vault or the network. Pods wait longer.'
             runbook_url: docs/runbooks.md#kubernetesvaultvaulterrors
         - alert: KubernetesVaultSecretIdsRefused
-          expr: sum by (namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
+          expr: sum by (cluster, namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
           for: 5m
           labels:
             severity: warning
@@ -178,7 +180,7 @@ spec:
             description: A bindings file has an error, so {{ $labels.instance }} uses the earlier bindings. After a restart, the replica does not start. The log names the file and the line.
             runbook_url: docs/runbooks.md#kubernetesvaultbindingsfailing
         - alert: KubernetesVaultBindingsNotEnforced
-          expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
+          expr: min by (cluster, namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
           for: 1h
           labels:
             severity: warning
@@ -187,7 +189,7 @@ spec:
             description: Every pod that kubernetes-vault in {{ $labels.namespace }} serves may have every AppRole in its Vault policy.
             runbook_url: docs/runbooks.md#kubernetesvaultbindingsnotenforced
         - alert: KubernetesVaultVaultCaChanged
-          expr: sum by (namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
           labels:
             severity: critical
           annotations:
@@ -198,8 +200,8 @@ spec:
       rules:
         - alert: KubernetesVaultQuorumAtRisk
           expr: |
-            max by (namespace, job) (kubernetesvault_raft_voters_reachable) <= floor(max by (namespace, job) (kubernetesvault_raft_voters) / 2) + 1
-            and max by (namespace, job) (kubernetesvault_raft_voters) > 1
+            max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable) <= floor(max by (cluster, namespace, job) (kubernetesvault_raft_voters) / 2) + 1
+            and max by (cluster, namespace, job) (kubernetesvault_raft_voters) > 1
           for: 5m
           labels:
             severity: critical
@@ -208,7 +210,7 @@ spec:
             description: Only {{ $value }} voters in {{ $labels.namespace }} answer. If one more fails, there is no majority, and new pods wait.
             runbook_url: docs/runbooks.md#kubernetesvaultquorumatrisk
         - alert: KubernetesVaultReplicaMissing
-          expr: max by (namespace, job) (kubernetesvault_raft_voters_reachable) < max by (namespace, job) (kubernetesvault_raft_voters)
+          expr: max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable) < max by (cluster, namespace, job) (kubernetesvault_raft_voters)
           for: 5m
           labels:
             severity: warning
@@ -217,7 +219,7 @@ spec:
             description: Only {{ $value }} voters in {{ $labels.namespace }} answer. Until the others are back, the cluster tolerates fewer failures. `kubernetes-vault status` on the leader names them.
             runbook_url: docs/runbooks.md#kubernetesvaultreplicamissing
         - alert: KubernetesVaultReplicaNotScraped
-          expr: count by (namespace, job) (kubernetesvault_build_info) < max by (namespace, job) (kubernetesvault_raft_nodes_total)
+          expr: count by (cluster, namespace, job) (kubernetesvault_build_info) < max by (cluster, namespace, job) (kubernetesvault_raft_nodes_total)
           for: 15m
           labels:
             severity: warning
@@ -244,7 +246,7 @@ spec:
             description: '{{ $labels.instance }} reports that it or another member lacks {{ $value }} entries of the ledger. The replica that is behind cannot take over at once.'
             runbook_url: docs/runbooks.md#kubernetesvaultreplicalagging
         - alert: KubernetesVaultLeaderFlapping
-          expr: sum by (namespace, job) (increase(kubernetesvault_raft_leader_changes_seen_total[15m])) > 12
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_raft_leader_changes_seen_total[15m])) > 12
           labels:
             severity: warning
           annotations:
@@ -253,8 +255,8 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultleaderflapping
         - alert: KubernetesVaultTwoClusters
           expr: |
-            count by (namespace, job) (count by (namespace, job, cluster_id) (kubernetesvault_raft_cluster_info)) > 1
-            or sum by (namespace, job) (increase(kubernetesvault_peers_refused_total{cause="another_cluster"}[5m])) > 0
+            count by (cluster, namespace, job) (count by (cluster, namespace, job, cluster_id) (kubernetesvault_raft_cluster_info)) > 1
+            or sum by (cluster, namespace, job) (increase(kubernetesvault_peers_refused_total{cause="another_cluster"}[3m])) > 0
           for: 5m
           labels:
             severity: critical
@@ -263,7 +265,7 @@ spec:
             description: Replicas in {{ $labels.namespace }} belong to different clusters. Both clusters deliver, and neither knows what the other has delivered.
             runbook_url: docs/runbooks.md#kubernetesvaulttwoclusters
         - alert: KubernetesVaultPeersRefused
-          expr: sum by (namespace, job, cause) (increase(kubernetesvault_peers_refused_total{cause=~"stranger|another_secret|crowded_out|bad_frame"}[5m])) > 10
+          expr: sum by (cluster, namespace, job, cause) (increase(kubernetesvault_peers_refused_total{cause=~"stranger|another_secret|crowded_out|bad_frame"}[5m])) > 10
           for: 10m
           labels:
             severity: warning
@@ -273,8 +275,8 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultpeersrefused
         - alert: KubernetesVaultLedgerNearlyFull
           expr: |
-            max by (namespace, job) (kubernetesvault_ledger_entries - kubernetesvault_ledger_tombstones)
-              > 0.8 * max by (namespace, job) (kubernetesvault_ledger_capacity_entries)
+            max by (cluster, namespace, job) (kubernetesvault_ledger_entries - kubernetesvault_ledger_tombstones)
+              > 0.8 * max by (cluster, namespace, job) (kubernetesvault_ledger_capacity_entries)
           for: 5m
           labels:
             severity: warning
@@ -283,7 +285,7 @@ spec:
             description: '{{ $value }} deliveries in {{ $labels.namespace }} are open. When the ledger is full, new pods are not served.'
             runbook_url: docs/runbooks.md#kubernetesvaultledgernearlyfull
         - alert: KubernetesVaultLedgerFull
-          expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind=~"ledger_full|too_many_pods"}[5m])) > 0
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind=~"ledger_full|too_many_pods"}[5m])) > 0
           labels:
             severity: critical
           annotations:
@@ -319,7 +321,7 @@ spec:
             description: '{{ $labels.instance }} has listed all pending pods {{ $value | humanize }} times in 30 minutes. Each new list delays deliveries.'
             runbook_url: docs/runbooks.md#kubernetesvaultwatchrestarts
         - alert: KubernetesVaultPodsUndecodable
-          expr: sum by (namespace, job) (increase(kubernetesvault_watch_undecodable_pods_total[15m])) > 0
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_watch_undecodable_pods_total[15m])) > 0
           labels:
             severity: warning
           annotations:
@@ -327,7 +329,7 @@ spec:
             description: kubernetes-vault in {{ $labels.namespace }} cannot decode what the API server returns for these pods, so they are not served. The logs name them.
             runbook_url: docs/runbooks.md#kubernetesvaultpodsundecodable
         - alert: KubernetesVaultEventsDropped
-          expr: sum by (namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
           for: 30m
           labels:
             severity: info
@@ -337,12 +339,14 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaulteventsdropped
     - name: kubernetes-vault-rotation
       rules:
-        - alert: KubernetesVaultSecretsNotRefreshed
+        - record: approle_condition:kubernetesvault_reporting_pods:max
           expr: |
-            max by (namespace, job, pod_namespace, approle) (
-              max_over_time(kubernetesvault_reporting_pods{condition="failing"}[1m])
-              or (last_over_time(kubernetesvault_reporting_pods{condition="failing"}[5m]) and on (namespace, job, instance) up == 0)
-            ) > 0
+            max by (cluster, namespace, job, pod_namespace, approle, condition) (
+              max_over_time(kubernetesvault_reporting_pods[1m])
+              or (last_over_time(kubernetesvault_reporting_pods[5m]) and on (cluster, namespace, job, instance) up == 0)
+            )
+        - alert: KubernetesVaultSecretsNotRefreshed
+          expr: max without (condition) (approle_condition:kubernetesvault_reporting_pods:max{condition="failing"}) > 0
           for: 15m
           labels:
             severity: warning
@@ -351,7 +355,7 @@ spec:
             description: '{{ $value }} pods in {{ $labels.pod_namespace }} have not refreshed a secret for 15 minutes. Their SecretRefreshFailed Events give the cause.'
             runbook_url: docs/runbooks.md#kubernetesvaultsecretsnotrefreshed
         - alert: KubernetesVaultSecretsExpiring
-          expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="expiring"}[1m])) > 0
+          expr: max by (cluster, namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="expiring"}[1m])) > 0
           for: 2m
           labels:
             severity: critical
@@ -360,11 +364,7 @@ spec:
             description: '{{ $value }} pods in {{ $labels.pod_namespace }} have credentials that nothing replaces. Their SecretExpiring or RestartBlocked Events say more.'
             runbook_url: docs/runbooks.md#kubernetesvaultsecretsexpiring
         - alert: KubernetesVaultRestartsPending
-          expr: |
-            max by (namespace, job, pod_namespace, approle) (
-              max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[1m])
-              or (last_over_time(kubernetesvault_reporting_pods{condition="outdated"}[5m]) and on (namespace, job, instance) up == 0)
-            ) > 0
+          expr: max without (condition) (approle_condition:kubernetesvault_reporting_pods:max{condition="outdated"}) > 0
           for: 1h
           labels:
             severity: warning
@@ -373,7 +373,7 @@ spec:
             description: '{{ $value }} pods in {{ $labels.pod_namespace }} have waited for their restart for an hour. Their RestartBlocked Events give the cause.'
             runbook_url: docs/runbooks.md#kubernetesvaultrestartspending
         - alert: KubernetesVaultRestartsTooOften
-          expr: max by (namespace, job) (kubernetesvault_often_restarted_workloads) > 0
+          expr: max by (cluster, namespace, job) (kubernetesvault_often_restarted_workloads) > 0
           for: 5m
           labels:
             severity: warning
@@ -384,7 +384,7 @@ spec:
     - name: kubernetes-vault-security
       rules:
         - alert: KubernetesVaultWrappingTokenUsedByAnother
-          expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="token_used_by_another"}[1h])) > 0
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="token_used_by_another"}[1h])) > 0
           labels:
             severity: critical
           annotations:
@@ -392,7 +392,7 @@ spec:
             description: Vault did not know a wrapping token that was still valid. Another client may have a secret_id of that AppRole. First rule out that the pod's VAULT_ADDR points to another Vault, and that a standby lags. The WrappingTokenUsedByAnother Event names the pod.
             runbook_url: docs/runbooks.md#kubernetesvaultwrappingtokenusedbyanother
         - alert: KubernetesVaultPodImpostor
-          expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
+          expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
           labels:
             severity: warning
           annotations:
@@ -401,8 +401,8 @@ spec:
             runbook_url: docs/runbooks.md#kubernetesvaultpodimpostor
         - alert: KubernetesVaultSecretIdsLeftToExpire
           expr: |
-            sum by (namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))
-              + sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="fate_unknown"}[1h])) > 10
+            sum by (cluster, namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))
+              + sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="fate_unknown"}[1h])) > 10
           labels:
             severity: warning
           annotations:

@@ -1487,3 +1487,39 @@ tests:
       - alertname: KubernetesVaultRestartsPending
         eval_time: 70m
         exp_alerts: []
+  - name: "KubernetesVaultTwoClusters does not fire: one Prometheus has two Kubernetes clusters"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_raft_cluster_info{cluster="staging",namespace="vault",job="kv",instance="a",cluster_id="1"}'
+        values: '1x20'
+      - series: 'kubernetesvault_raft_cluster_info{cluster="production",namespace="vault",job="kv",instance="a",cluster_id="2"}'
+        values: '1x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultTwoClusters
+        eval_time: 15m
+        exp_alerts: []
+  - name: "KubernetesVaultTwoClusters does not fire: a new cluster meets the old one for some seconds"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_peers_refused_total{namespace="vault",job="kv",instance="a",cause="another_cluster"}'
+        values: '0x4 1 2x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultTwoClusters
+        eval_time: 10m
+        exp_alerts: []
+  - name: "KubernetesVaultAbsent fires: one of two Kubernetes clusters is gone"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_build_info{cluster="staging",namespace="vault",job="kv",instance="a"}'
+        values: '1x30'
+      - series: 'kubernetesvault_build_info{cluster="production",namespace="vault",job="kv",instance="a"}'
+        values: '1x5 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultAbsent
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {cluster: production, severity: critical}
+            exp_annotations:
+              summary: Prometheus scrapes no replica of kubernetes-vault.
+              description: If no replica runs, new pods get no secret_id. If replicas run, only scraping fails.
+              runbook_url: docs/runbooks.md#kubernetesvaultabsent

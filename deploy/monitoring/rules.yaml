@@ -2,7 +2,8 @@
 # docs/runbooks.md says what each alert means and what to do. rules-test.yaml tests them.
 #
 # The alerts need no labels other than those of Kubernetes service discovery. `namespace` and `job` identify an
-# installation, so several installations with the same job and no namespace count as one.
+# installation, so several installations with the same job and no namespace count as one. Each `by` and `on` also keeps
+# the label `cluster`, for a Mimir or Thanos that evaluates these rules for several clusters.
 #
 # A missed scrape would restart an alert's wait, so the alerts with a long wait then take the last value.
 #
@@ -16,7 +17,10 @@ groups:
       - alert: KubernetesVaultAbsent
         # In any rollout, the first replica is up within five minutes. This alert fires only if all installations are
         # gone. If you have several, copy it for each namespace: absent(kubernetesvault_build_info{namespace="..."}).
-        expr: absent(kubernetesvault_build_info)
+        # Among several clusters, one that is gone raises it for a day.
+        expr: |
+          absent(kubernetesvault_build_info)
+          or count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
         for: 5m
         labels:
           severity: critical
@@ -29,8 +33,8 @@ groups:
         # An election takes less than a second, so a minute without a leader is not an election. The second part is
         # needed because a leader without a majority still sends heartbeats, so its followers know it.
         expr: |
-          max by (namespace, job) (kubernetesvault_raft_leader_known) == 0
-          or max by (namespace, job) (kubernetesvault_raft_voters_reachable / kubernetesvault_raft_voters) <= 0.5
+          max by (cluster, namespace, job) (kubernetesvault_raft_leader_known) == 0
+          or max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable / kubernetesvault_raft_voters) <= 0.5
         for: 1m
         labels:
           severity: critical
@@ -43,9 +47,9 @@ groups:
         # One or two waiting pods may have a problem of their own, so the alert needs three. A delivery takes
         # milliseconds once an init container listens, so five minutes without any delivery are not a coincidence.
         expr: |
-          max by (namespace, job) (kubernetesvault_waiting_pods) >= 3
-          and max by (namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 60
-          and sum by (namespace, job) (increase(kubernetesvault_delivery_seconds_count[5m])) == 0
+          max by (cluster, namespace, job) (kubernetesvault_waiting_pods) >= 3
+          and max by (cluster, namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 60
+          and sum by (cluster, namespace, job) (increase(kubernetesvault_delivery_seconds_count[5m])) == 0
         for: 1m
         labels:
           severity: critical
@@ -56,7 +60,7 @@ groups:
 
       - alert: KubernetesVaultPodsWaiting
         # By default, an init container gives up after five minutes. Three minutes leave time to act.
-        expr: max by (namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 120
+        expr: max by (cluster, namespace, job) (kubernetesvault_oldest_waiting_pod_seconds) > 120
         for: 1m
         labels:
           severity: warning
@@ -69,9 +73,9 @@ groups:
         # A pod that is deleted during a push causes a single failure. So the alert needs more than five failures, and
         # more than a fifth of all pushes.
         expr: |
-          sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m]))
-            > 0.2 * sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome!="busy"}[10m]))
-          and sum by (namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m])) > 5
+          sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m]))
+            > 0.2 * sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome!="busy"}[10m]))
+          and sum by (cluster, namespace, job) (increase(kubernetesvault_push_outcomes_total{outcome=~"wrong_pod|token_refused|unable|refused|unknown"}[10m])) > 5
         for: 5m
         labels:
           severity: warning
@@ -82,7 +86,7 @@ groups:
 
       - alert: KubernetesVaultPodsRefused
         # Fifteen minutes give the owner of a new pod time to read its Event first.
-        expr: max by (namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(kubernetesvault_refused_pods[5m])) > 0
         for: 15m
         labels:
           severity: info
@@ -93,7 +97,7 @@ groups:
 
       - alert: KubernetesVaultPodsNotInjected
         # Only the leader counts them, and a new one needs some seconds. The range keeps the alert active meanwhile.
-        expr: max by (namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
+        expr: max by (cluster, namespace, job) (max_over_time(kubernetesvault_not_injected_pods[2m])) > 0
         for: 5m
         labels:
           severity: warning
@@ -118,9 +122,9 @@ groups:
       - alert: KubernetesVaultVaultErrors
         # Single errors are retried within seconds. Pods notice it if one request in ten fails for ten minutes.
         expr: |
-          sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m]))
-            > 0.1 * sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_requests_total[10m]))
-          and sum by (namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m])) > 5
+          sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m]))
+            > 0.1 * sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_requests_total[10m]))
+          and sum by (cluster, namespace, job) (increase(kubernetesvault_vault_secret_id_failures_total{cause!~"unknown_role|forbidden|rejected|wrong_answer"}[10m])) > 5
         for: 5m
         labels:
           severity: warning
@@ -132,7 +136,7 @@ groups:
       - alert: KubernetesVaultSecretIdsRefused
         # The controller asks again for a refused AppRole within a minute. So an error that is corrected at once causes
         # no more than three refusals.
-        expr: sum by (namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
+        expr: sum by (cluster, namespace, job, cause) (increase(kubernetesvault_vault_secret_id_failures_total{cause=~"unknown_role|forbidden|rejected|wrong_answer"}[15m])) > 3
         for: 5m
         labels:
           severity: warning
@@ -222,7 +226,7 @@ groups:
 
       - alert: KubernetesVaultBindingsNotEnforced
         # An hour, so that a short trial with bindings.enforce: false does not alert.
-        expr: min by (namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
+        expr: min by (cluster, namespace, job) (last_over_time(kubernetesvault_bindings_enforced[5m])) == 0
         for: 1h
         labels:
           severity: warning
@@ -233,7 +237,7 @@ groups:
 
       - alert: KubernetesVaultVaultCaChanged
         # Each change is counted once. The alert lasts an hour, so that an operator sees a possible attack.
-        expr: sum by (namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_vault_ca_changes_total[1h])) > 0
         labels:
           severity: critical
         annotations:
@@ -248,8 +252,8 @@ groups:
         # example after the third was removed, the alert always fires, because neither can fail. A single voter is left
         # out: for it, the alert would never end.
         expr: |
-          max by (namespace, job) (kubernetesvault_raft_voters_reachable) <= floor(max by (namespace, job) (kubernetesvault_raft_voters) / 2) + 1
-          and max by (namespace, job) (kubernetesvault_raft_voters) > 1
+          max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable) <= floor(max by (cluster, namespace, job) (kubernetesvault_raft_voters) / 2) + 1
+          and max by (cluster, namespace, job) (kubernetesvault_raft_voters) > 1
         for: 5m
         labels:
           severity: critical
@@ -260,7 +264,7 @@ groups:
 
       - alert: KubernetesVaultReplicaMissing
         # A rollout replaces one replica after another, each within a minute.
-        expr: max by (namespace, job) (kubernetesvault_raft_voters_reachable) < max by (namespace, job) (kubernetesvault_raft_voters)
+        expr: max by (cluster, namespace, job) (kubernetesvault_raft_voters_reachable) < max by (cluster, namespace, job) (kubernetesvault_raft_voters)
         for: 5m
         labels:
           severity: warning
@@ -271,7 +275,7 @@ groups:
 
       - alert: KubernetesVaultReplicaNotScraped
         # After raft.deadServerGrace, ten minutes by default, a replica that is lost permanently is no longer a member.
-        expr: count by (namespace, job) (kubernetesvault_build_info) < max by (namespace, job) (kubernetesvault_raft_nodes_total)
+        expr: count by (cluster, namespace, job) (kubernetesvault_build_info) < max by (cluster, namespace, job) (kubernetesvault_raft_nodes_total)
         for: 15m
         labels:
           severity: warning
@@ -304,7 +308,7 @@ groups:
 
       - alert: KubernetesVaultLeaderFlapping
         # The old leader and the new one both count a change. A rolling update of three replicas counts six at most.
-        expr: sum by (namespace, job) (increase(kubernetesvault_raft_leader_changes_seen_total[15m])) > 12
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_raft_leader_changes_seen_total[15m])) > 12
         labels:
           severity: warning
         annotations:
@@ -313,10 +317,11 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultleaderflapping
 
       - alert: KubernetesVaultTwoClusters
-        # While vault.token is changed, there are two clusters until the rollout ends.
+        # While vault.token is changed, there are two clusters until the rollout ends. The range is shorter than the wait,
+        # because replicas may meet the old cluster for some seconds after the loss of all storage.
         expr: |
-          count by (namespace, job) (count by (namespace, job, cluster_id) (kubernetesvault_raft_cluster_info)) > 1
-          or sum by (namespace, job) (increase(kubernetesvault_peers_refused_total{cause="another_cluster"}[5m])) > 0
+          count by (cluster, namespace, job) (count by (cluster, namespace, job, cluster_id) (kubernetesvault_raft_cluster_info)) > 1
+          or sum by (cluster, namespace, job) (increase(kubernetesvault_peers_refused_total{cause="another_cluster"}[3m])) > 0
         for: 5m
         labels:
           severity: critical
@@ -328,7 +333,7 @@ groups:
       - alert: KubernetesVaultPeersRefused
         # A refused replica tries again every few seconds, a scanner does not. While vault.token is changed, replicas
         # refuse each other until the rollout ends, so the alert waits for ten minutes.
-        expr: sum by (namespace, job, cause) (increase(kubernetesvault_peers_refused_total{cause=~"stranger|another_secret|crowded_out|bad_frame"}[5m])) > 10
+        expr: sum by (cluster, namespace, job, cause) (increase(kubernetesvault_peers_refused_total{cause=~"stranger|another_secret|crowded_out|bad_frame"}[5m])) > 10
         for: 10m
         labels:
           severity: warning
@@ -340,8 +345,8 @@ groups:
       - alert: KubernetesVaultLedgerNearlyFull
         # Settled entries are removed automatically, so only open deliveries count. A burst of 10,000 pods takes 15 %.
         expr: |
-          max by (namespace, job) (kubernetesvault_ledger_entries - kubernetesvault_ledger_tombstones)
-            > 0.8 * max by (namespace, job) (kubernetesvault_ledger_capacity_entries)
+          max by (cluster, namespace, job) (kubernetesvault_ledger_entries - kubernetesvault_ledger_tombstones)
+            > 0.8 * max by (cluster, namespace, job) (kubernetesvault_ledger_capacity_entries)
         for: 5m
         labels:
           severity: warning
@@ -352,7 +357,7 @@ groups:
 
       - alert: KubernetesVaultLedgerFull
         # One incident is enough, because the limits are far above what a cluster of 5,000 pods needs.
-        expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind=~"ledger_full|too_many_pods"}[5m])) > 0
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind=~"ledger_full|too_many_pods"}[5m])) > 0
         labels:
           severity: critical
         annotations:
@@ -396,7 +401,7 @@ groups:
 
       - alert: KubernetesVaultPodsUndecodable
         # One pod is enough, because it waits forever, and no Event can tell its owner.
-        expr: sum by (namespace, job) (increase(kubernetesvault_watch_undecodable_pods_total[15m])) > 0
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_watch_undecodable_pods_total[15m])) > 0
         labels:
           severity: warning
         annotations:
@@ -407,7 +412,7 @@ groups:
       - alert: KubernetesVaultEventsDropped
         # When thousands of pods start at once, the controller drops Events about successful deliveries on purpose. If
         # it drops Events for half an hour, a permission is missing, or the API server has a problem.
-        expr: sum by (namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_events_total{result=~"dropped|failed"}[10m])) > 10
         for: 30m
         labels:
           severity: info
@@ -419,13 +424,16 @@ groups:
   # A new leader knows the pods only after their next report, so each rule looks back a minute.
   - name: kubernetes-vault-rotation
     rules:
+      - record: approle_condition:kubernetesvault_reporting_pods:max
+        expr: |
+          max by (cluster, namespace, job, pod_namespace, approle, condition) (
+            max_over_time(kubernetesvault_reporting_pods[1m])
+            or (last_over_time(kubernetesvault_reporting_pods[5m]) and on (cluster, namespace, job, instance) up == 0)
+          )
+
       - alert: KubernetesVaultSecretsNotRefreshed
         # A short outage of Vault loses nothing, and has its own alerts.
-        expr: |
-          max by (namespace, job, pod_namespace, approle) (
-            max_over_time(kubernetesvault_reporting_pods{condition="failing"}[1m])
-            or (last_over_time(kubernetesvault_reporting_pods{condition="failing"}[5m]) and on (namespace, job, instance) up == 0)
-          ) > 0
+        expr: max without (condition) (approle_condition:kubernetesvault_reporting_pods:max{condition="failing"}) > 0
         for: 15m
         labels:
           severity: warning
@@ -436,7 +444,7 @@ groups:
 
       - alert: KubernetesVaultSecretsExpiring
         # `keep` reports this only if a renewal or a replacement is overdue.
-        expr: max by (namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="expiring"}[1m])) > 0
+        expr: max by (cluster, namespace, job, pod_namespace, approle) (max_over_time(kubernetesvault_reporting_pods{condition="expiring"}[1m])) > 0
         for: 2m
         labels:
           severity: critical
@@ -447,11 +455,7 @@ groups:
 
       - alert: KubernetesVaultRestartsPending
         # With the default limits, 500 workloads restart within an hour.
-        expr: |
-          max by (namespace, job, pod_namespace, approle) (
-            max_over_time(kubernetesvault_reporting_pods{condition="outdated"}[1m])
-            or (last_over_time(kubernetesvault_reporting_pods{condition="outdated"}[5m]) and on (namespace, job, instance) up == 0)
-          ) > 0
+        expr: max without (condition) (approle_condition:kubernetesvault_reporting_pods:max{condition="outdated"}) > 0
         for: 1h
         labels:
           severity: warning
@@ -461,7 +465,7 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultrestartspending
 
       - alert: KubernetesVaultRestartsTooOften
-        expr: max by (namespace, job) (kubernetesvault_often_restarted_workloads) > 0
+        expr: max by (cluster, namespace, job) (kubernetesvault_often_restarted_workloads) > 0
         for: 5m
         labels:
           severity: warning
@@ -474,7 +478,7 @@ groups:
     rules:
       - alert: KubernetesVaultWrappingTokenUsedByAnother
         # This does not happen in normal operation, so one incident is enough.
-        expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="token_used_by_another"}[1h])) > 0
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="token_used_by_another"}[1h])) > 0
         labels:
           severity: critical
         annotations:
@@ -484,7 +488,7 @@ groups:
 
       - alert: KubernetesVaultPodImpostor
         # The controller has read the pod again before it counts this, so one incident is enough.
-        expr: sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
+        expr: sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="pod_impostor"}[1h])) > 0
         labels:
           severity: warning
         annotations:
@@ -495,8 +499,8 @@ groups:
       - alert: KubernetesVaultSecretIdsLeftToExpire
         # A failure of the leader or Vault leaves a few. Their wrapping tokens expire within wrappingTTL.
         expr: |
-          sum by (namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))
-            + sum by (namespace, job) (increase(kubernetesvault_incidents_total{kind="fate_unknown"}[1h])) > 10
+          sum by (cluster, namespace, job) (increase(kubernetesvault_secret_ids_neutralised_total{how="left_to_expire"}[1h]))
+            + sum by (cluster, namespace, job) (increase(kubernetesvault_incidents_total{kind="fate_unknown"}[1h])) > 10
         labels:
           severity: warning
         annotations:

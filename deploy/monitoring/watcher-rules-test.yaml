@@ -3,6 +3,7 @@
 rule_files:
   - watcher-rules.yaml
 evaluation_interval: 1m
+group_eval_order: [kubernetes-vault-workloads, kubernetes-vault-watcher]
 tests:
   - name: "KubernetesVaultSecretUnusable fires: a secret is deleted"
     interval: 1m
@@ -515,3 +516,36 @@ tests:
       - alertname: KubernetesVaultWatcherCannotRefresh
         eval_time: 20m
         exp_alerts: []
+  - name: "KubernetesVaultWatcherCannotRefresh does not fire: the watcher restarts after a short failure"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_refreshes_total{namespace="vault",job="watcher",instance="a",result="refused"}'
+        values: '0 60 100x15 0x20'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherCannotRefresh
+        eval_time: 25m
+        exp_alerts: []
+  - name: "KubernetesVaultWatcherBlind and KubernetesVaultWatcherAbsent fire: the watcher of one of two clusters is gone"
+    interval: 1m
+    input_series:
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{cluster="staging",namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x60'
+      - series: 'kubernetesvault_watcher_last_success_timestamp_seconds{cluster="production",namespace="vault",job="watcher",instance="a",server="vault"}'
+        values: '0+60x5 stale'
+    alert_rule_test:
+      - alertname: KubernetesVaultWatcherBlind
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {cluster: production, job: watcher, namespace: vault, server: vault, severity: warning}
+            exp_annotations:
+              summary: The watcher is blind, so an old secret raises no alert.
+              description: The watcher in vault has had no success with the server "vault" for five minutes.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherblind
+      - alertname: KubernetesVaultWatcherAbsent
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {cluster: production, severity: warning}
+            exp_annotations:
+              summary: Prometheus scrapes no watcher, so an old secret raises no alert.
+              description: If the watcher runs, only scraping fails.
+              runbook_url: docs/runbooks.md#kubernetesvaultwatcherabsent

@@ -6,18 +6,55 @@
 # The watcher keeps a fault until it sees that the cause is gone. keep_firing_for covers a restart of the watcher, and
 # the moment between two pods of a workload.
 #
-# A missed scrape would restart an alert's wait, so the last value counts while `up` is 0. At other times it must not,
-# because a series ends with its state, and short states would add up.
+# A missed scrape would restart an alert's wait, so the recording rules take the last value while `up` is 0. At other times
+# they must not, because a series ends with its state, and short states would add up.
+#
+# Each `by` and `on` keeps the label `cluster`, for a Mimir or Thanos that evaluates these rules for several clusters.
 groups:
   - name: kubernetes-vault-workloads
     rules:
+      - record: workload_state:kubernetesvault_workload_pods:max
+        expr: |
+          max by (cluster, job, namespace, exported_namespace, kind, workload, state) (
+            kubernetesvault_workload_pods{state!="current"}
+            or (last_over_time(kubernetesvault_workload_pods{state!="current"}[5m]) and on (cluster, job, instance) up == 0)
+          )
+
+      - record: workload:kubernetesvault_workload_pods:outdated
+        expr: max without (state) (workload_state:kubernetesvault_workload_pods:max{state="outdated"})
+
+      - record: workload:kubernetesvault_workload_other_version_pods:max
+        expr: |
+          max by (cluster, job, namespace, exported_namespace, kind, workload) (
+            kubernetesvault_workload_other_version_pods
+            or (last_over_time(kubernetesvault_workload_other_version_pods[5m]) and on (cluster, job, instance) up == 0)
+          )
+
+      - record: workload:kubernetesvault_workload_expiry_timestamp_seconds:min
+        expr: |
+          min by (cluster, job, namespace, exported_namespace, kind, workload) (
+            kubernetesvault_workload_expiry_timestamp_seconds
+            or (last_over_time(kubernetesvault_workload_expiry_timestamp_seconds[5m]) and on (cluster, job, instance) up == 0)
+          )
+
+      - record: workload:kubernetesvault_workload_certificate_expiry_timestamp_seconds:min
+        expr: |
+          min by (cluster, job, namespace, exported_namespace, kind, workload) (
+            kubernetesvault_workload_certificate_expiry_timestamp_seconds
+            or (last_over_time(kubernetesvault_workload_certificate_expiry_timestamp_seconds[5m]) and on (cluster, job, instance) up == 0)
+          )
+
+      - record: job:kubernetesvault_watcher_last_success_timestamp_seconds:blind
+        # The watcher has not seen Vault for five minutes, or none of its namespaces.
+        expr: |
+          max by (cluster, job) (
+            time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
+            unless on (cluster, job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
+          )
+
       - alert: KubernetesVaultSecretUnusable
         # A rolling restart replaces a pod with revoked credentials within this time.
-        expr: |
-          max by (job, namespace, exported_namespace, kind, workload, state) (
-            kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}
-            or (last_over_time(kubernetesvault_workload_pods{state=~"expired|missing|unresolved"}[5m]) and on (job, instance) up == 0)
-          ) > 0
+        expr: workload_state:kubernetesvault_workload_pods:max{state=~"expired|missing|unresolved"} > 0
         for: 5m
         keep_firing_for: 5m
         labels:
@@ -29,11 +66,7 @@ groups:
 
       - alert: KubernetesVaultSecretFailing
         # The watcher may take five minutes to see in a log that a short failure has ended.
-        expr: |
-          max by (job, namespace, exported_namespace, kind, workload) (
-            kubernetesvault_workload_pods{state="failing"}
-            or (last_over_time(kubernetesvault_workload_pods{state="failing"}[5m]) and on (job, instance) up == 0)
-          ) > 0
+        expr: max without (state) (workload_state:kubernetesvault_workload_pods:max{state="failing"}) > 0
         for: 15m
         keep_firing_for: 5m
         labels:
@@ -49,25 +82,10 @@ groups:
         # to differ, it stays until the alert without that label has had its own wait.
         expr: |
           label_replace(
-            max by (job, namespace, exported_namespace, kind, workload) (
-              kubernetesvault_workload_pods{state="outdated"}
-              or (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]) and on (job, instance) up == 0)
-            )
-            and max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_other_version_pods[30m])),
+            workload:kubernetesvault_workload_pods:outdated and last_over_time(workload:kubernetesvault_workload_other_version_pods:max[30m]),
             "evidence", "version", "", "")
-          or (
-            max by (job, namespace, exported_namespace, kind, workload) (
-              kubernetesvault_workload_pods{state="outdated"}
-              or (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]) and on (job, instance) up == 0)
-            )
-            > (
-              max by (job, namespace, exported_namespace, kind, workload) (
-                kubernetesvault_workload_other_version_pods
-                or (last_over_time(kubernetesvault_workload_other_version_pods[5m]) and on (job, instance) up == 0)
-              )
-              or 0 * max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_pods{state="outdated"}[5m]))
-            )
-          )
+          or workload:kubernetesvault_workload_pods:outdated
+            > (workload:kubernetesvault_workload_other_version_pods:max or 0 * workload:kubernetesvault_workload_pods:outdated)
         for: 30m
         keep_firing_for: 5m
         labels:
@@ -80,11 +98,8 @@ groups:
       - alert: KubernetesVaultSecretExpiresSoon
         # A Job or a task is meant to end before its credentials do. If it does not, it counts as expired.
         expr: |
-          min by (job, namespace, exported_namespace, kind, workload) (
-            kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}
-            or (last_over_time(kubernetesvault_workload_expiry_timestamp_seconds{kind!="Job"}[5m]) and on (job, instance) up == 0)
-          ) - time() > 0 < 24 * 3600
-          unless max by (job, namespace, exported_namespace, kind, workload) (last_over_time(kubernetesvault_workload_runs_to_completion[5m]))
+          workload:kubernetesvault_workload_expiry_timestamp_seconds:min{kind!="Job"} - time() > 0 < 24 * 3600
+          unless on (cluster, job, namespace, exported_namespace, kind, workload) last_over_time(kubernetesvault_workload_runs_to_completion[5m])
         for: 15m
         keep_firing_for: 5m
         labels:
@@ -96,11 +111,7 @@ groups:
 
       - alert: KubernetesVaultStoredCertificateExpiring
         # Another program may write a new certificate every few days, so a longer limit would always fire for it.
-        expr: |
-          min by (job, namespace, exported_namespace, kind, workload) (
-            kubernetesvault_workload_certificate_expiry_timestamp_seconds
-            or (last_over_time(kubernetesvault_workload_certificate_expiry_timestamp_seconds[5m]) and on (job, instance) up == 0)
-          ) - time() < 24 * 3600
+        expr: workload:kubernetesvault_workload_certificate_expiry_timestamp_seconds:min - time() < 24 * 3600
         for: 15m
         keep_firing_for: 5m
         labels:
@@ -113,14 +124,8 @@ groups:
       - alert: KubernetesVaultSecretUnknown
         # A blind watcher knows no workload, and has its own alert. One that still sees a namespace knows those there.
         expr: |
-          max by (job, namespace, exported_namespace, kind, workload) (
-            kubernetesvault_workload_pods{state="unknown"}
-            or (last_over_time(kubernetesvault_workload_pods{state="unknown"}[5m]) and on (job, instance) up == 0)
-          ) > 0
-          unless on (job) (
-            time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
-            unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
-          )
+          max without (state) (workload_state:kubernetesvault_workload_pods:max{state="unknown"}) > 0
+          unless on (cluster, job) job:kubernetesvault_watcher_last_success_timestamp_seconds:blind
         for: 1h
         keep_firing_for: 5m
         labels:
@@ -132,20 +137,30 @@ groups:
 
   - name: kubernetes-vault-watcher
     rules:
+      - record: server:kubernetesvault_watcher_last_success_timestamp_seconds:age
+        # The range also covers a watcher that crashes, or is not scraped any more.
+        expr: time() - max by (cluster, job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m]))
+
+      - record: watched_namespace:kubernetesvault_watcher_namespace_visible:hidden
+        # The watcher does not see this namespace, although it sees another one.
+        expr: |
+          max by (cluster, job, namespace, watched_namespace) (last_over_time(kubernetesvault_watcher_namespace_visible[5m])) == 0
+          and on (cluster, job, namespace) last_over_time(kubernetesvault_watcher_namespace_visible[5m]) == 1
+
+      - record: workload_mount:kubernetesvault_workload_denied_pods:max
+        expr: |
+          max by (cluster, job, namespace, exported_namespace, kind, workload, mount) (
+            kubernetesvault_workload_denied_pods
+            or (last_over_time(kubernetesvault_workload_denied_pods[5m]) and on (cluster, job, instance) up == 0)
+          )
+
       - alert: KubernetesVaultWatcherBlind
-        # The watcher has a success every 30 s. The range also covers one that crashes, or is not scraped any more.
+        # The watcher has a success every 30 s.
         # While it sees some of its namespaces, each other one has an alert with the label watched_namespace.
         expr: |
-          (
-            label_replace(
-              max by (job, namespace, watched_namespace) (last_over_time(kubernetesvault_watcher_namespace_visible[5m])) == 0,
-              "server", "cluster", "", "")
-            and on (job, namespace) last_over_time(kubernetesvault_watcher_namespace_visible[5m]) == 1
-            and on (job, namespace, server)
-            time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
-          )
-          or on (job, namespace, server)
-          time() - max by (job, namespace, server) (max_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[20m])) > 180
+          label_replace(watched_namespace:kubernetesvault_watcher_namespace_visible:hidden, "server", "cluster", "", "")
+            and on (cluster, job, namespace, server) server:kubernetesvault_watcher_last_success_timestamp_seconds:age > 180
+          or on (cluster, job, namespace, server) server:kubernetesvault_watcher_last_success_timestamp_seconds:age > 180
         for: 2m
         labels:
           severity: warning
@@ -157,11 +172,8 @@ groups:
       - alert: KubernetesVaultWatcherMissesPods
         # The pods of a lost node are evicted within ten minutes, and then do not count. A blind watcher has the previous alert.
         expr: |
-          max by (job, namespace) (last_over_time(kubernetesvault_watcher_unchecked_pods[5m])) > 0
-          unless on (job) (
-            time() - kubernetesvault_watcher_last_success_timestamp_seconds > 300
-            unless on (job, server) label_replace(kubernetesvault_watcher_namespace_visible == 1, "server", "cluster", "", "")
-          )
+          max by (cluster, job, namespace) (last_over_time(kubernetesvault_watcher_unchecked_pods[5m])) > 0
+          unless on (cluster, job) job:kubernetesvault_watcher_last_success_timestamp_seconds:blind
         for: 15m
         labels:
           severity: warning
@@ -172,11 +184,7 @@ groups:
 
       - alert: KubernetesVaultWatcherDenied
         # This is enough time to add a mount, its first application and then the watcher's rule.
-        expr: |
-          max by (job, namespace, exported_namespace, kind, workload, mount) (
-            kubernetesvault_workload_denied_pods
-            or (last_over_time(kubernetesvault_workload_denied_pods[5m]) and on (job, instance) up == 0)
-          ) > 0
+        expr: workload_mount:kubernetesvault_workload_denied_pods:max > 0
         for: 15m
         keep_firing_for: 5m
         labels:
@@ -189,8 +197,8 @@ groups:
       - alert: KubernetesVaultWatcherCannotRefresh
         # A short outage of the API server refuses patches too. So this needs two refusals that are two minutes apart.
         expr: |
-          max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[10m])) > 0
-          and max by (job, namespace) (changes(kubernetesvault_watcher_refreshes_total{result="refused"}[30m] offset 12m)) > 0
+          max by (cluster, job, namespace) (increase(kubernetesvault_watcher_refreshes_total{result="refused"}[10m])) > 0
+          and max by (cluster, job, namespace) (increase(kubernetesvault_watcher_refreshes_total{result="refused"}[30m] offset 12m)) > 0
         keep_firing_for: 30m
         labels:
           severity: warning
@@ -200,8 +208,12 @@ groups:
           runbook_url: docs/runbooks.md#kubernetesvaultwatchercannotrefresh
 
       - alert: KubernetesVaultWatcherAbsent
-        # It starts before the range of KubernetesVaultWatcherBlind ends. Like KubernetesVaultAbsent, it covers all installations.
-        expr: absent_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
+        # It starts before the range of KubernetesVaultWatcherBlind ends. Like KubernetesVaultAbsent, it covers all installations
+        # of a cluster.
+        expr: |
+          absent_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
+          or count by (cluster) (last_over_time(kubernetesvault_watcher_last_success_timestamp_seconds{cluster!=""}[1d]))
+            unless on (cluster) last_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
         for: 5m
         labels:
           severity: warning

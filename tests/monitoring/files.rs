@@ -25,9 +25,12 @@ fn items(files: [&str; 2], list: &str) -> Vec<Value> {
     parsed.iter().flat_map(|file| file[list].as_sequence().unwrap().clone()).collect()
 }
 
+/// Those that are alerts.
 fn rules() -> Vec<Value> {
     let groups = items([RULES, WATCHER_RULES], "groups");
-    groups.iter().flat_map(|group| group["rules"].as_sequence().unwrap().clone()).collect()
+    let all = groups.iter().flat_map(|group| group["rules"].as_sequence().unwrap().clone());
+
+    all.filter(|rule| rule["record"].is_null()).collect()
 }
 
 /// The names in `text` that look like our metrics.
@@ -176,10 +179,26 @@ fn each_dashboard_panel_has_a_description() {
 // One Prometheus may watch several installations, and pods of two clusters may have the same address.
 #[test]
 fn series_are_joined_within_one_installation() {
-    let content = [DASHBOARD, RULES].map(read).concat();
-    let joined: BTreeSet<&str> =
-        content.split(" on (").skip(1).map(|rest| rest.split(')').next().unwrap_or_default()).collect();
-    assert_eq!(joined, BTreeSet::from(["namespace, job, instance"]));
+    assert_eq!(label_lists(DASHBOARD, "on"), ["namespace, job, instance"]);
+    assert_eq!(label_lists(RULES, "on"), ["cluster", "cluster, namespace, job, instance"]);
+}
+
+#[test]
+fn rules_keep_kubernetes_clusters_apart() {
+    for file in [RULES, WATCHER_RULES] {
+        for labels in [label_lists(file, "by"), label_lists(file, "on")].concat() {
+            assert_eq!(labels.split(", ").next(), Some("cluster"), "{file}: {labels}");
+        }
+    }
+}
+
+/// What follows `by` or `on` in the file's expressions. Each list is there once.
+fn label_lists(file: &str, keyword: &str) -> Vec<String> {
+    let content = read(file);
+    let start = format!(" {keyword} (");
+    let lists = content.split(&start).skip(1).map(|rest| rest.split(')').next().unwrap_or_default().to_owned());
+
+    Vec::from_iter(BTreeSet::from_iter(lists))
 }
 
 // Debian's Prometheus is built without Kubernetes discovery; it can check the rest.

@@ -71,6 +71,10 @@ scrapeTimeout: {{ . }}
 {{- range $group := ($root.Files.Get (last .) | fromYaml).groups -}}
 {{- $rules := list -}}
 {{- range $rule := $group.rules -}}
+{{- if $rule.record -}}
+{{- $rules = append $rules $rule -}}
+{{- continue -}}
+{{- end -}}
 {{- range $label, $value := $values.additionalRuleLabels -}}
 {{- if hasKey $rule.labels $label -}}
 {{- fail (printf "prometheusRule.additionalRuleLabels: %s already has the label %s; choose another name" $rule.alert $label) -}}
@@ -90,7 +94,7 @@ scrapeTimeout: {{ . }}
 {{- end -}}
 {{- $names := list -}}
 {{- range $file := list "monitoring/rules.yaml" "monitoring/watcher-rules.yaml" -}}
-{{- range ($root.Files.Get $file | fromYaml).groups }}{{ range .rules }}{{ $names = append $names .alert }}{{ end }}{{ end -}}
+{{- range ($root.Files.Get $file | fromYaml).groups }}{{ range .rules }}{{ with .alert }}{{ $names = append $names . }}{{ end }}{{ end }}{{ end -}}
 {{- end -}}
 {{- range $name, $_ := $disabled -}}
 {{- if not (has $name $names) -}}

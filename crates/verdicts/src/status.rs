@@ -88,7 +88,7 @@ impl Pod {
             state,
             knows_only_version: state == State::Outdated && worst.all(|fault| fault.knows_only_version),
             certificate_expiry_seconds,
-            denied_mounts: self.denied_mounts(selection, answers),
+            denied_mounts: self.denied_mounts(selection, answers, earlier),
             shows_fault: seen_state > State::Unknown,
             final_expiry_seconds: expiries.into_iter().min(),
             is_unchecked: !self.is_terminating && self.is_unchecked(&vault_sources, answers),
@@ -109,7 +109,11 @@ impl Pod {
     }
 
     /// A path that the pod has not read may be misspelt, so its 403 does not show a gap in the watcher's policy.
-    fn denied_mounts(&self, selection: &Selection, answers: &Answers) -> BTreeSet<String> {
+    fn denied_mounts(&self, selection: &Selection, answers: &Answers, earlier: Option<&Status>) -> BTreeSet<String> {
+        if let Some(earlier) = earlier.filter(|earlier| self.is_silent(earlier)) {
+            return earlier.denied_mounts.clone();
+        }
+
         let own = self.sources(selection).into_iter().filter_map(|(source, secret)| Some((source, secret?)));
         let others = self.other_sources(selection).into_iter().map(|(source, secret, _)| (source, secret));
         let mut mounts = BTreeSet::new();
@@ -119,12 +123,22 @@ impl Pod {
             let is_database_role = secret.origin.kind == Kind::StaticRole && source.path.contains("/static-creds/");
             let asked = selection.for_user(&source, self.shown_vault_namespace());
 
-            if (secret.origin.kind == Kind::Versioned || is_database_role)
-                && answers.about(&asked).content == Content::Denied
-                && mounts.len() < DENIED_MOUNTS_MAX
-            {
+            let mount = || {
                 let first_segment = encode(asked.path.split('/').next().unwrap_or_default());
-                mounts.insert(format!("{}{first_segment}", asked.namespace()).chars().take(MOUNT_CHARS_MAX).collect());
+                String::from_iter(format!("{}{first_segment}", asked.namespace()).chars().take(MOUNT_CHARS_MAX))
+            };
+
+            let is_denied = match answers.about(&asked).content {
+                Content::Denied => true,
+                Content::NotAsked | Content::Unavailable(_) => {
+                    earlier.is_some_and(|earlier| earlier.denied_mounts.contains(&mount()))
+                }
+                _ => false,
+            };
+
+            let is_compared = secret.origin.kind == Kind::Versioned || is_database_role;
+            if is_compared && is_denied && mounts.len() < DENIED_MOUNTS_MAX {
+                mounts.insert(mount());
             }
         }
 

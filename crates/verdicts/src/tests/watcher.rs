@@ -232,3 +232,16 @@ fn denied_mount_counts_if_the_pod_has_read_it() {
         assert_eq!(Vec::from_iter(status.denied_mounts), expected);
     }
 }
+
+#[test]
+fn denied_mount_stays_until_vault_allows_it() {
+    let pod = pod(&line(&kv(1)));
+    let denied = status(&pod, &[], &answers("secret/db", Content::Denied), None);
+
+    for (content, expected) in
+        [(Content::NotAsked, 1), (Content::Unavailable("sealed".into()), 1), (Content::KvVersion1, 0)]
+    {
+        let status = status(&pod, &[], &answers("secret/db", content), Some(&denied));
+        assert_eq!(status.denied_mounts.len(), expected);
+    }
+}
