@@ -50,7 +50,7 @@ impl KeyExchange {
     ) -> Result<ClientConfig, rustls::Error> {
         let mut provider = crate::provider();
         if self == Self::Classical {
-            provider.kx_groups.retain(|group| !group.name().post_quantum_secure());
+            provider.kx_groups.retain(|group| !crate::is_post_quantum(group.name()));
         }
 
         let builder = ClientConfig::builder_with_provider(Arc::new(provider)).with_safe_default_protocol_versions()?;

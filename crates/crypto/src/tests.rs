@@ -1,6 +1,8 @@
 use std::sync::Arc;
 
-use rustls::crypto::aws_lc_rs::kx_group::{SECP256R1, SECP384R1, X25519, X25519MLKEM768};
+use rustls::crypto::aws_lc_rs::kx_group::{
+    SECP256R1, SECP256R1MLKEM768, SECP384R1, SECP384R1MLKEM1024, X25519, X25519MLKEM768,
+};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, Connection, NamedGroup, ServerConfig, ServerConnection};
@@ -73,6 +75,14 @@ fn both_settings_reach_a_server_with_one_curve() {
                 assert_eq!(connect(client(key_exchange), server(&[curve], version)).0, curve.name());
             }
         }
+    }
+}
+
+#[test]
+fn default_reaches_a_server_with_only_a_hybrid_of_a_nist_curve() {
+    for hybrid in [SECP256R1MLKEM768, SECP384R1MLKEM1024] {
+        assert_eq!(connect(client(KeyExchange::default()), server(&[hybrid], &TLS13)).0, hybrid.name());
+        assert!(is_post_quantum(hybrid.name()));
     }
 }
 

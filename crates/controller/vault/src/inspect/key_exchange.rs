@@ -38,12 +38,12 @@ pub(super) fn finding(setting: KeyExchange, group: Option<NamedGroup>) -> Findin
         Some(group) => format!("{group:?}"),
     };
 
-    if group.is_some_and(|group| group.post_quantum_secure()) {
+    if group.is_some_and(crypto::is_post_quantum) {
         return Finding::ok(Group::Vault, format!("the key exchange is {name}, which is post-quantum"));
     }
 
     let cause = match setting {
-        KeyExchange::PostQuantum => "the server has not chosen X25519MLKEM768".to_owned(),
+        KeyExchange::PostQuantum => "the server has chosen no hybrid with ML-KEM".to_owned(),
         KeyExchange::Classical => format!("{} is {}", KeyExchange::VARIABLE, KeyExchange::CLASSICAL),
     };
     Finding::ok(Group::Vault, format!("the key exchange is {name}, which is not post-quantum: {cause}"))
