@@ -25,6 +25,8 @@ FROM scratch AS init
 COPY --from=build-init /layer /
 LABEL org.opencontainers.image.title=kubernetes-vault/init org.opencontainers.image.licenses=Apache-2.0
 USER 65532:65532
+# nix/image.nix gives the reason.
+ENV OPENSSL_armcap=~0x20000 OPENSSL_ia32cap=~0x4000000000000000
 ENTRYPOINT ["/kubernetes-vault-init"]
 
 FROM c-compiler AS compilers
@@ -43,6 +45,7 @@ FROM scratch AS sample-app
 COPY --from=build-sample-app /sample-layer /
 LABEL org.opencontainers.image.title=kubernetes-vault/sample-app org.opencontainers.image.licenses=Apache-2.0
 USER 65532:65532
+ENV OPENSSL_armcap=~0x20000 OPENSSL_ia32cap=~0x4000000000000000
 ENTRYPOINT ["/sample-app"]
 
 # A change of our source does not repeat this stage. Its flags are only tested for x86-64; elsewhere the crate builds
@@ -69,6 +72,7 @@ FROM scratch AS controller
 COPY --from=build-controller /layer /
 LABEL org.opencontainers.image.title=kubernetes-vault/controller org.opencontainers.image.licenses=Apache-2.0
 USER 65532:65532
+ENV OPENSSL_armcap=~0x20000 OPENSSL_ia32cap=~0x4000000000000000
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["kubernetes-vault"]

@@ -36,6 +36,8 @@ in
       [ "$(jq -r '.rootfs.diff_ids[0]' "$image/blobs/''${config/://}")" = "$layer" ] || fail "its configuration names another layer"
       [ "$(jq -r '.[0].Config' $image/manifest.json)" = "blobs/''${config/://}" ] || fail "manifest.json names another configuration"
       [ "$(jq -r .config.User "$image/blobs/''${config/://}")" = 65532:65532 ] || fail "its user is not 65532:65532"
+      [ "$(jq -r '.config.Env[]' "$image/blobs/''${config/://}" | grep -cE '^OPENSSL_(arm|ia32)cap=~')" = 2 ] ||
+        fail "its program would abort if the CPU gives no random numbers"
       if tar --numeric-owner -tvf "$image/blobs/''${layer/://}" | grep -v ' 0/0 .* 1970-01-01 00:00 '; then
         fail "some files have another owner or time"
       fi
