@@ -115,6 +115,9 @@ async fn run(deps: Deps, stop: CancellationToken) {
         if running.await.is_err() {
             tracing::error!("gossip failed; this is a bug");
         }
+
+        // This replica may have moved to their cluster.
+        deps.meter.other_clusters.forget(|_| true);
     }
 }
 
@@ -125,6 +128,7 @@ async fn update_seeds(deps: &Deps, then: &NodeStatus, seeds: &watch::Sender<Vec<
         tokio::select! {
             Ok(()) = changed.changed() => {
                 if let Some((listed, _)) = deps.listed().await {
+                    deps.meter.other_clusters.forget(|peer| !listed.contains(&peer));
                     seeds.send_replace(listed);
                 }
             }
@@ -154,9 +158,13 @@ impl GossipMeter for PeerMeter {
         self.metrics.gossip_changed(event, node);
     }
 
-    fn met_another_cluster(&self) {
+    fn met_another_cluster(&self, peer: SocketAddr) {
         self.metrics.another_cluster_met();
-        self.other_clusters.record();
+        self.other_clusters.record(peer);
+    }
+
+    fn met_member(&self, peer: SocketAddr) {
+        self.other_clusters.forget(|other| other == peer);
     }
 
     fn met_another_epoch(&self) {

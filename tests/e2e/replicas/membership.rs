@@ -93,6 +93,13 @@ async fn lost_storage_is_replaced_from_other_replicas(cluster: Arc<Cluster>) -> 
         replicas.serve_new_pods(what, 1).await?;
     }
 
+    // A greeting from the old cluster would otherwise count for a minute.
+    eventually("one cluster in each status", LIMIT / 4, || async {
+        let statuses = replicas.statuses().await?;
+        Ok(statuses.iter().all(|seen| seen.status["anotherClusterMetMs"].is_null()).then_some(()))
+    })
+    .await?;
+
     replicas.served_once(4).await
 }
 

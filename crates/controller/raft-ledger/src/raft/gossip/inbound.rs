@@ -104,7 +104,6 @@ impl Inbound {
                 self.peer_listener.log_refusal(from, error.label(), &error.to_string());
             }
             Err(ConnectionError::Protocol(why @ ProtocolError::OtherCluster(other))) => {
-                self.meter.met_another_cluster();
                 let own = self.me.cluster_ref.cluster;
                 let what = format!(
                     "several clusters are behind this service, that peer is in {other} and this replica in {own}; \
@@ -128,13 +127,20 @@ impl Inbound {
     async fn receive_packets(&self, connection: &mut Connection) -> Result<(), ConnectionError> {
         let greeting = timeout(HELLO_LIMIT, frame::read_within(connection, MAX_FRAME)).await;
         let hello: Hello = greeting.map_err(|_| FrameError::Closed)??;
-        self.me.check_hello(&hello)?;
+        let count_other_cluster = |why: &ProtocolError| {
+            if matches!(why, ProtocolError::OtherCluster(_)) {
+                self.meter.met_another_cluster(hello.identity.address);
+            }
+        };
+
+        self.me.check_hello(&hello).inspect_err(count_other_cluster)?;
+        self.meter.met_member(hello.identity.address);
         frame::write(connection, &self.me).await?;
 
         loop {
             let Ok(read) = timeout(IDLE_LIMIT, frame::read_within(connection, MAX_FRAME)).await else { return Ok(()) };
             let packet: Packet = read?;
-            self.me.check_packet(&hello, &packet)?;
+            self.me.check_packet(&hello, &packet).inspect_err(count_other_cluster)?;
             // If the channel is full, the packet is dropped: SWIM tolerates that.
             let _ = self.events.try_send(Event::Received(packet.payload));
         }

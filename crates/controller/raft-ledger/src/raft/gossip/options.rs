@@ -17,7 +17,10 @@ pub trait GossipMeter: Send + Sync + 'static {
     fn changed(&self, change: Change, node: &str);
 
     /// Called for each greeting of a peer behind the same service that belongs to another cluster.
-    fn met_another_cluster(&self);
+    fn met_another_cluster(&self, peer: SocketAddr);
+
+    /// Called for each greeting of a member. It may have belonged to another cluster before.
+    fn met_member(&self, peer: SocketAddr);
 
     /// Called for each greeting of a peer in another epoch of this cluster.
     fn met_another_epoch(&self);

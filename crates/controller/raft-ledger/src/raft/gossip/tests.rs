@@ -32,6 +32,7 @@ struct TestMeter {
     entries: Mutex<Vec<(Duration, Change, String)>>,
     first: OnceLock<Instant>,
     other_clusters: AtomicUsize,
+    members: Mutex<std::collections::BTreeSet<SocketAddr>>,
     other_epochs: AtomicUsize,
 }
 
@@ -41,8 +42,12 @@ impl GossipMeter for TestMeter {
         self.entries.lock().push((after, change, node.to_owned()));
     }
 
-    fn met_another_cluster(&self) {
+    fn met_another_cluster(&self, _: SocketAddr) {
         self.other_clusters.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn met_member(&self, peer: SocketAddr) {
+        self.members.lock().insert(peer);
     }
 
     fn met_another_epoch(&self) {
@@ -350,6 +355,7 @@ async fn two_clusters_count_each_other_and_stay_apart() {
     let met = |node: &Node| node.meter.other_clusters.load(Ordering::Relaxed);
     until("each has met the other", || met(&one) > 0 && met(&two) > 0 && met(&apart) > 0).await;
     assert_eq!((one.sees(), two.sees(), apart.sees()), (vec![2], vec![1], vec![]));
+    assert_eq!(*one.meter.members.lock(), [at(2)].into());
 
     let before = met(&one);
     until("the count continues, so that an alert stays", || met(&one) > before).await;
