@@ -29,7 +29,7 @@ pub enum Answer {
     Accepted {
         named: Option<AttemptId>,
     },
-    /// The init container handles another push. The controller repeats the same attempt soon.
+    /// The init container handles another push. The controller repeats the same attempt soon, unless the pod has called.
     Busy(Problem),
     /// The init container already has a `secret_id`.
     DoneEarlier {
@@ -155,7 +155,8 @@ pub fn settle_by_answer(entry: &Entry, current: &AttemptId, answer: &Answer) -> 
             settlement.verdicts.extend(verdicts_after_success(&earlier, named.as_ref(), entry.accepted().is_some()));
             settlement
         }
-        Answer::Busy(_) => Settlement::default(),
+        // Only a call ends with this answer. Its one push cannot be the other push that keeps the init container busy.
+        Answer::Busy(_) => one(Verdict::Refused, false),
         Answer::WrongPod(_) | Answer::TokenRefused { .. } | Answer::Unable { .. } => one(Verdict::Refused, false),
         Answer::Final(_) => one(Verdict::RefusedForGood, true),
         Answer::Unknown(_) => one(Verdict::Unknown, false),

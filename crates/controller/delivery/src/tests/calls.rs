@@ -99,7 +99,7 @@ async fn the_limit_on_calls_outlasts_the_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_may_call_again_after_two_failed_pushes() {
-    let answers: [(fn() -> _, _); _] = [(|| status(503), 1), (broken, 0), (|| status(409), 0)];
+    let answers: [(fn() -> _, _); _] = [(|| status(503), 1), (broken, 0), (|| status(409), 1)];
     for (answer, revoked) in answers {
         let env = started().await;
         env.answers(IP, [answer(), answer(), answer()]);
