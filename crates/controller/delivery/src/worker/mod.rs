@@ -12,6 +12,7 @@ pub(crate) mod settle;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tracing::{Instrument as _, Span};
 
 use self::job::{AttemptEnd, Job, Progress};
 use self::send::send;
@@ -20,7 +21,7 @@ use crate::ports::{DialError, Incident, PodConnection, PushRequest, SecretIdRequ
 use domain::announcement::Announcement;
 use domain::binding::Terms;
 use domain::call::is_call;
-use domain::ids::AttemptId;
+use domain::ids::{AttemptId, PodRef};
 use domain::ledger::{Accessors, AttemptState, Claim, Command, Issued, Outcome, Refused, Reply, Verdict};
 use domain::vault_error::VaultError;
 
@@ -42,10 +43,25 @@ impl From<AttemptEnd> for AttemptReport {
     }
 }
 
+/// It adds the pod to each log line within it. A span below the log's level would add nothing.
+fn span(pod: &PodRef) -> Span {
+    tracing::error_span!("delivery", %pod, pod.uid = %pod.uid)
+}
+
 /// Runs one attempt. Drops `before_push` once Vault has answered, so that the next worker can start.
 ///
 /// `call`: the connection, if the pod has opened it.
 pub(crate) async fn attempt(
+    ctx: &Context,
+    job: &Job,
+    progress: &mut Progress,
+    before_push: WorkerSlot,
+    call: Option<Box<dyn PodConnection>>,
+) -> AttemptReport {
+    run_steps(ctx, job, progress, before_push, call).instrument(span(&job.pod)).await
+}
+
+async fn run_steps(
     ctx: &Context,
     job: &Job,
     progress: &mut Progress,
@@ -169,9 +185,7 @@ async fn dial(
         Err(DialError::Unreachable(cause)) => {
             progress.dial_failures += 1;
             ctx.ports.metrics.record_incident(Incident::Unreached, 1);
-            let pod = &job.pod;
-            let uid = &job.pod.uid;
-            tracing::debug!(%pod, pod.uid = %uid, %attempt, cause, "the init container does not answer yet");
+            tracing::debug!(%attempt, cause, "the init container does not answer yet");
             Err(AttemptReport { cause: Some(cause), ..AttemptEnd::Unreachable.into() })
         }
     }
@@ -225,7 +239,7 @@ async fn claim(ctx: &Context, job: &Job, progress: &mut Progress) -> Result<Atte
 
     match ctx.ports.ledger.propose(command).await {
         Ok(Reply::Done) => {
-            tracing::debug!(pod = %job.pod, pod.uid = %job.pod.uid, %attempt, "claimed");
+            tracing::debug!(%attempt, "claimed");
             progress.claim = Some((attempt.clone(), Instant::now()));
             Ok(attempt)
         }
@@ -297,10 +311,8 @@ async fn wrap(ctx: &Context, job: &Job, attempt: &AttemptId, terms: Terms) -> Re
             ctx.ports.metrics.record_incident(Incident::AnswerLost, 1);
         }
 
-        let pod = &job.pod;
-        let uid = &job.pod.uid;
         let role = &job.role;
-        tracing::debug!(%pod, pod.uid = %uid, %role, %attempt, cause = %error, "Vault issued no secret_id");
+        tracing::debug!(%role, %attempt, cause = %error, "Vault issued no secret_id");
     }
 
     result
@@ -317,7 +329,7 @@ async fn record_issued(ctx: &Context, job: &Job, attempt: &AttemptId, accessors:
 
     match ctx.ports.ledger.propose(command).await {
         Ok(Reply::Done) => {
-            tracing::debug!(pod = %job.pod, pod.uid = %job.pod.uid, %attempt, "issued");
+            tracing::debug!(%attempt, "issued");
             Ok(())
         }
         Ok(Reply::Refused(Refused::Closed)) => Err(already_closed(ctx, job)),
@@ -340,5 +352,5 @@ async fn revoke_unsent(ctx: &Context, job: &Job, request: PushRequest) {
     // Revoke before recording: if this leader dies in between, the next one finds the attempt unsettled.
     let how = ctx.ports.issuer.revoke(&job.role, &accessors, Some(token)).await;
     ctx.ports.metrics.revoked(how);
-    settle::record(ctx, &job.pod, outcome).await;
+    settle::record(ctx, outcome).await;
 }

@@ -14,13 +14,12 @@ pub(super) fn check(
     required: bool,
 ) -> Result<(), ProofError> {
     let pod = &job.pod;
-    let uid = &job.pod.uid;
     let announce = |what| ctx.announce(pod, what);
     ctx.ports.metrics.proof_checked(proof.label(pod));
 
     let Err(error) = proof.check(pod, &job.service_account, required) else {
         if let Proof::Invalid(error) = proof {
-            tracing::warn!(%pod, pod.uid = %uid, "the pod is served without a proof: {}", error.problem());
+            tracing::warn!("the pod is served without a proof: {}", error.problem());
         }
         if job.host_network && !proof.is_valid() {
             announce(Announcement::HostNetwork);
@@ -31,13 +30,13 @@ pub(super) fn check(
 
     match &error {
         ProofError::NotProven(cause) => {
-            tracing::warn!(%pod, pod.uid = %uid, "the pod has not proven its identity: {cause}");
+            tracing::warn!("the pod has not proven its identity: {cause}");
             announce(Announcement::NotProven(cause.clone()));
         }
         // Pods in their node's network share one address, so this is no attack.
         ProofError::AnotherPod(_) if job.host_network => announce(Announcement::HostNetwork),
         ProofError::AnotherPod(other) if progress.wrong_pod => {
-            tracing::error!(%pod, pod.uid = %uid, %other, other.uid = %other.uid,
+            tracing::error!(%other, other.uid = %other.uid,
                 "SECURITY: the process at this pod's address shows the token of another pod");
             ctx.ports.metrics.record_incident(Incident::PodImpostor, 1);
             announce(Announcement::Impostor);

@@ -6,15 +6,17 @@
 use std::fmt;
 
 use tokio::time::sleep;
+use tracing::Instrument as _;
 
 use super::job::{AttemptEnd, Job, Progress, UnsettledToken};
+use super::span;
 use crate::context::Context;
 use crate::ports::{Incident, PushRequest};
 use domain::announcement::Announcement;
 use domain::backoff::RECORD;
 use domain::call;
 use domain::delivery::{Answer, Settlement, settle_by_answer, settle_by_start_outcome};
-use domain::ids::{AttemptId, InstanceKey, PodRef};
+use domain::ids::{AttemptId, InstanceKey};
 use domain::ledger::{Command, Entry, Outcome, Verdict};
 use domain::pod::StartOutcome;
 use domain::problem::Problem;
@@ -46,7 +48,7 @@ pub(super) async fn by_answer(
     let role = &job.role;
     let duration_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
     let not_delivered = |cause: &Problem| {
-        tracing::warn!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, "not delivered: {cause}");
+        tracing::warn!(%role, %attempt, duration_ms, "not delivered: {cause}");
     };
 
     let retry = |cause: &Problem, end| {
@@ -58,7 +60,7 @@ pub(super) async fn by_answer(
         Answer::Accepted { .. } => {
             ctx.ports.metrics.delivered(waited);
             let binding = progress.binding.as_deref();
-            tracing::info!(%pod, pod.uid = %uid, %role, %attempt, duration_ms, binding, "delivered");
+            tracing::info!(%role, %attempt, duration_ms, binding, "delivered");
             (Announcement::Delivered { attempt, after: waited }, AttemptEnd::Settled)
         }
         Answer::DoneEarlier { cause, .. } => {
@@ -71,7 +73,7 @@ pub(super) async fn by_answer(
         }
         Answer::TokenRefused { used: true, cause } => {
             ctx.ports.metrics.record_incident(Incident::TokenUsedByAnother, 1);
-            tracing::error!(%pod, pod.uid = %uid, %role, %attempt, accessor = &*accessor, duration_ms, %cause,
+            tracing::error!(%role, %attempt, accessor = &*accessor, duration_ms, %cause,
                 "SECURITY: Vault does not know the wrapping token: another client may have unwrapped it and got its secret_id");
             (Announcement::TokenUsedByAnother(attempt), AttemptEnd::Retry(None))
         }
@@ -131,12 +133,14 @@ pub(crate) async fn by_start_outcome(
     }
 
     // Only the label: a termination message may contain anything.
-    let pod = &entry.pod;
-    let uid = &entry.pod.uid;
+    let span = span(&entry.pod);
     let attempt = Attempts(&settlement.verdicts);
     let start_outcome = start_outcome.label();
-    tracing::debug!(%pod, pod.uid = %uid, %attempt, start_outcome, "the init container has exited or is gone; settling its attempts");
-    apply(ctx, key, &entry, settlement, tokens).await;
+    span.in_scope(
+        || tracing::debug!(%attempt, start_outcome, "the init container has exited or is gone; settling its attempts"),
+    );
+
+    apply(ctx, key, &entry, settlement, tokens).instrument(span).await;
 }
 
 /// Formats the attempts of an outcome for a log line.
@@ -155,22 +159,21 @@ impl fmt::Display for Attempts<'_> {
 /// Records an outcome, and retries for as long as this leadership lasts: no other replica would record it, and an
 /// attempt that stays open blocks all further ones of its instance. After that, a few tries reach the next leader,
 /// which can also settle the instance itself.
-pub(super) async fn record(ctx: &Context, pod: &PodRef, outcome: Outcome) {
+pub(super) async fn record(ctx: &Context, outcome: Outcome) {
     let mut failures = 0;
     let mut left = TRIES_AFTER_LEADERSHIP;
-    let uid = &pod.uid;
     let attempt = Attempts(&outcome.verdicts);
     while let Err(error) = ctx.ports.ledger.propose(Command::Outcome(outcome.clone())).await {
         if ctx.leadership.ended.is_cancelled() {
             left -= 1;
         }
         if left == 0 {
-            tracing::warn!(%pod, pod.uid = %uid, %attempt, %error, "could not record an outcome");
+            tracing::warn!(%attempt, %error, "could not record an outcome");
             return;
         }
 
         failures += 1;
-        tracing::debug!(%pod, pod.uid = %uid, %attempt, %error, failures, "the ledger has not committed an outcome yet");
+        tracing::debug!(%attempt, %error, failures, "the ledger has not committed an outcome yet");
         sleep(RECORD.wait(failures, ctx.jitter())).await;
     }
 }
@@ -194,7 +197,7 @@ async fn apply(
 
     // Record a success at once, however long Vault takes to revoke the rest.
     if !others.is_empty() || refusals.is_empty() {
-        record(ctx, &entry.pod, outcome(others)).await;
+        record(ctx, outcome(others)).await;
     }
 
     for attempt in &refused {
@@ -206,7 +209,7 @@ async fn apply(
     }
 
     if !refusals.is_empty() {
-        record(ctx, &entry.pod, outcome(refusals)).await;
+        record(ctx, outcome(refusals)).await;
     }
     if kept > 0 {
         ctx.ports.metrics.record_incident(Incident::FateUnknown, kept);

@@ -1,4 +1,4 @@
-//! With scripted answers. `tests/manifests/rotation/` has the real API server and its controllers.
+//! With scripted answers. `tests/subjects/rotation/` has the real API server and its controllers.
 
 use super::*;
 use crate::test_support::fake_api::{Answer, FakeApi, status};

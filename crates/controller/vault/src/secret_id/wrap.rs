@@ -182,8 +182,8 @@ async fn read(
         // Anyone on the path could have read it, so no pod may receive it.
         if let Some(accessor) = body.data.and_then(|data| data.secret_id_accessor) {
             let destroyed = revoke::destroy_if_allowed(shared, client, &request.role, &accessor).await;
-            let SecretIdRequest { role, pod, attempt, .. } = request;
-            tracing::warn!(%pod, pod.uid = %pod.uid, %role, %attempt, destroyed,
+            let SecretIdRequest { role, attempt, .. } = request;
+            tracing::warn!(%role, %attempt, destroyed,
                 "Vault answered with a secret_id that is not wrapped");
         }
 

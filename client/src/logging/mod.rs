@@ -2,8 +2,15 @@
 //!
 //! Secrets cannot be logged: token and secret types have no `Debug` and no `Display`.
 
-use tracing_subscriber::EnvFilter;
+mod line;
 
+use tracing::Dispatch;
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::format::JsonFields;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+use self::line::{JsonLine, TextLine};
 use config::{Format, Level};
 use util::print::Paint;
 
@@ -16,10 +23,20 @@ const API_SERVER_CA: &str = "kube_client::client::tls";
 /// Starts logging to standard error.
 pub fn start(level: Level, format: Format) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let filter = EnvFilter::try_new(directives(level))?;
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).with_target(false);
+    let is_coloured = Paint::of(&std::io::stderr()).is_coloured();
+
+    Ok(logger(filter, format, is_coloured, std::io::stderr).try_init()?)
+}
+
+fn logger<W>(filter: EnvFilter, format: Format, is_coloured: bool, writer: W) -> Dispatch
+where
+    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
+{
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer);
+
     match format {
-        Format::Text => builder.with_ansi(Paint::of(&std::io::stderr()).is_coloured()).try_init(),
-        Format::Json => builder.json().flatten_event(true).try_init(),
+        Format::Text => builder.with_ansi(is_coloured).event_format(TextLine).into(),
+        Format::Json => builder.fmt_fields(JsonFields::new()).event_format(JsonLine).into(),
     }
 }
 
@@ -36,6 +53,30 @@ fn directives(level: Level) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The timestamp is left out.
+    fn line_in_span(format: Format) -> String {
+        let written = tempfile::NamedTempFile::new().unwrap();
+        let filter = EnvFilter::new(directives(Level::Warn));
+
+        tracing::dispatcher::with_default(&logger(filter, format, false, written.reopen().unwrap()), || {
+            let _span = tracing::error_span!("delivery", pod = %"a/web", pod.uid = %"1").entered();
+            tracing::warn!(cause = "a \"b\"", duration_ms = 3, "not {}", "delivered");
+        });
+
+        let text = std::fs::read_to_string(written.path()).unwrap();
+        text.split_once('Z').unwrap().1.to_owned()
+    }
+
+    #[test]
+    fn fields_of_a_span_look_like_those_of_the_line() {
+        let text = r#"  WARN not delivered pod=a/web pod.uid=1 cause="a \"b\"" duration_ms=3"#;
+        assert_eq!(line_in_span(Format::Text), format!("{text}\n"));
+
+        let own = r#""cause":"a \"b\"","duration_ms":3,"message":"not delivered""#;
+        let json = format!(r#"","level":"WARN",{own},"pod":"a/web","pod.uid":"1"}}"#);
+        assert_eq!(line_in_span(Format::Json), format!("{json}\n"));
+    }
 
     #[test]
     fn libraries_log_only_what_they_do_not_return() {
