@@ -2,12 +2,11 @@
 # The figures of docs/benchmarks.md, for the Deployment `web`. Without the watcher, each tool reads its secret again every
 # ten seconds.
 
+source "$(dirname "${BASH_SOURCE[0]}")/changes.sh"
+
 PODS=100
 STARTS=11
-CHANGES=3
 IDLE_SECONDS=30
-# Longer than the default of restarts.interval.
-QUIET_SECONDS=65
 # A start takes less than a second.
 SEALED_SECONDS=20
 
@@ -28,19 +27,6 @@ start_times() {
     done
 }
 
-# change_times PAUSE: without a pause before it, a change waits for most of the interval.
-change_times() {
-    local before
-    for change in $(seq "$CHANGES"); do
-        sleep "$1"
-        before=$(now)
-        quietly vault kv patch internal/database/config password="changed-$1-$change"
-        await "changed-$1-$change" request_any web
-        echo $(($(now) - before))
-        settle web 2
-    done
-}
-
 # Proportional, so that the pages which 100 copies of a program share count once.
 memory_mib() {
     pgrep --full "$1" | sed 's|.*|/proc/&/smaps_rollup|' | xargs cat | awk '$1 == "Pss:" { sum += $2 } END { printf "%d", sum / 1024 }'
@@ -51,7 +37,8 @@ scale() {
     settle web "$1"
 }
 
-# measure TOOL PATTERN: the pattern matches the command lines of the tool's processes.
+# measure TOOL PATTERN SOURCE OBJECT...: the pattern matches the command lines of the tool's processes. The rest is for
+# `measure_changes`.
 measure() {
     local requests
     echo "$1"
@@ -59,12 +46,7 @@ measure() {
         .apiVersion = "v1" | .kind = "Pod" | .metadata.generateName = "single-"' >"$WORK/$1.json"
     start_times "$WORK/$1.json" >"$WORK/times"
     row "kubectl create to the application's start" "$(median <"$WORK/times") ms"
-    change_times "$QUIET_SECONDS" >"$WORK/times"
-    row "vault kv patch to the new value, a single change" "$(median <"$WORK/times") ms"
-    change_times 0 >"$WORK/times"
-    row "the same, for changes in a row" "$(median <"$WORK/times") ms"
-    quietly vault kv patch internal/database/config password=db-secret-password
-    await db-secret-password request_any web
+    measure_changes "${@:3}"
     scale 0
     requests=$(vault_requests)
     scale "$PODS"
