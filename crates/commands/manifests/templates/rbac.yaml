@@ -1,4 +1,4 @@
-{# The rules here and in base/rbac.yaml must be those that `check` tests: tests/manifests/deploy/permissions.rs. #}
+{# The rules here and in base/rbac.yaml must be those that `check` tests: tests/subjects/deploy/permissions.rs. #}
 {% if single_namespace %}
 {% set kind, name = "Role", "kubernetes-vault" %}
 # A Role, because one namespace is watched. The controller has permissions only there and in its own namespace.
