@@ -14,8 +14,8 @@ spec:
       rules:
         - alert: KubernetesVaultAbsent
           expr: |
-            absent(kubernetesvault_build_info)
-            or count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
+            count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
+            or on () absent(kubernetesvault_build_info)
           for: 5m
           labels:
             severity: critical

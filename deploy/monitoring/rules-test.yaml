@@ -1507,7 +1507,7 @@ tests:
       - alertname: KubernetesVaultTwoClusters
         eval_time: 10m
         exp_alerts: []
-  - name: "KubernetesVaultAbsent fires: one of two Kubernetes clusters is gone"
+  - name: "KubernetesVaultAbsent fires: once for each Kubernetes cluster that is gone"
     interval: 1m
     input_series:
       - series: 'kubernetesvault_build_info{cluster="staging",namespace="vault",job="kv",instance="a"}'
@@ -1523,3 +1523,13 @@ tests:
               summary: Prometheus scrapes no replica of kubernetes-vault.
               description: If no replica runs, new pods get no secret_id. If replicas run, only scraping fails.
               runbook_url: docs/runbooks.md#kubernetesvaultabsent
+      - alertname: KubernetesVaultAbsent
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {cluster: production, severity: critical}
+            exp_annotations: &absent
+              summary: Prometheus scrapes no replica of kubernetes-vault.
+              description: If no replica runs, new pods get no secret_id. If replicas run, only scraping fails.
+              runbook_url: docs/runbooks.md#kubernetesvaultabsent
+          - exp_labels: {cluster: staging, severity: critical}
+            exp_annotations: *absent

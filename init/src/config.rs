@@ -72,6 +72,8 @@ pub(crate) struct ServiceAccount {
     pub(crate) role: String,
     /// VAULT_AUTH_MOUNT, without `auth/`.
     pub(crate) mount: String,
+    /// VAULT_AUTH_METHOD says so. The pod's token may then be one that JWT auth must not get.
+    pub(crate) is_kubernetes_auth: bool,
     /// VAULT_AUTH_TOKEN_PATH.
     pub(crate) token_path: PathBuf,
     pub(crate) address: Address,
@@ -258,8 +260,22 @@ impl ServiceAccount {
             return Err(invalid(format!("Invalid VAULT_AUTH_MOUNT ({written}): write a path such as {AUTH_MOUNT}.")));
         }
 
+        let is_kubernetes_auth = match get("VAULT_AUTH_METHOD").as_deref() {
+            Some("kubernetes") => true,
+            Some("jwt") | None => false,
+            Some(other) => {
+                return Err(invalid(format!("Invalid VAULT_AUTH_METHOD ({other}): write kubernetes or jwt.")));
+            }
+        };
+
         let token_path = get("VAULT_AUTH_TOKEN_PATH").as_deref().unwrap_or(AUTH_TOKEN_PATH).into();
-        Ok(Self { role: get("VAULT_AUTH_ROLE").unwrap_or_default(), mount: mount.to_owned(), token_path, address })
+        Ok(Self {
+            role: get("VAULT_AUTH_ROLE").unwrap_or_default(),
+            mount: mount.to_owned(),
+            is_kubernetes_auth,
+            token_path,
+            address,
+        })
     }
 }
 

@@ -198,7 +198,8 @@ fn label_lists(file: &str, keyword: &str) -> Vec<String> {
     let start = format!(" {keyword} (");
     let lists = content.split(&start).skip(1).map(|rest| rest.split(')').next().unwrap_or_default().to_owned());
 
-    Vec::from_iter(BTreeSet::from_iter(lists))
+    // An alert about all clusters has an empty list.
+    Vec::from_iter(BTreeSet::from_iter(lists.filter(|labels| !labels.is_empty())))
 }
 
 // Debian's Prometheus is built without Kubernetes discovery; it can check the rest.

@@ -20,8 +20,8 @@ groups:
         # gone. If you have several, copy it for each namespace: absent(kubernetesvault_build_info{namespace="..."}).
         # Among several clusters, one that is gone raises it for a day.
         expr: |
-          absent(kubernetesvault_build_info)
-          or count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
+          count by (cluster) (last_over_time(kubernetesvault_build_info{cluster!=""}[1d])) unless on (cluster) kubernetesvault_build_info
+          or on () absent(kubernetesvault_build_info)
         for: 5m
         labels:
           severity: critical

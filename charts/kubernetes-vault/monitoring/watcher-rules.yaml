@@ -212,9 +212,9 @@ groups:
         # It starts before the range of KubernetesVaultWatcherBlind ends. Like KubernetesVaultAbsent, it covers all installations
         # of a cluster.
         expr: |
-          absent_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
-          or count by (cluster) (last_over_time(kubernetesvault_watcher_last_success_timestamp_seconds{cluster!=""}[1d]))
+          count by (cluster) (last_over_time(kubernetesvault_watcher_last_success_timestamp_seconds{cluster!=""}[1d]))
             unless on (cluster) last_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
+          or on () absent_over_time(kubernetesvault_watcher_last_success_timestamp_seconds[10m])
         for: 5m
         labels:
           severity: warning

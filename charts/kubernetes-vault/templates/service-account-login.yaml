@@ -28,6 +28,7 @@
 {{- if and $isOurs (eq $method "kubernetes") -}}
 {{- fail (printf "serviceAccountLogin.method is kubernetes, but the audience %s belongs to JWT auth: delete that value" $values.audience) -}}
 {{- end -}}
+{{- if eq $method "kubernetes" }}{{ $_ := set $variables "VAULT_AUTH_METHOD" $method }}{{ end -}}
 {{- range $name, $value := $variables }}{{ if $value }}{{ $env = append $env (dict "name" $name "value" $value) }}{{ end }}{{ end -}}
 {{- include "kubernetes-vault.mutatingPolicy" (dict
   "root" .

@@ -169,6 +169,7 @@ fn invalid_variables_of_a_login_are_named() {
         (("RETRIEVE_TOKEN", "false"), "RETRIEVE_TOKEN cannot be false"),
         (("VAULT_AUTH_MOUNT", "a/../b"), "Invalid VAULT_AUTH_MOUNT"),
         (("VAULT_AUTH_MOUNT", "a?b"), "Invalid VAULT_AUTH_MOUNT"),
+        (("VAULT_AUTH_METHOD", "oidc"), "Invalid VAULT_AUTH_METHOD"),
         (("VAULT_CACERT_BYTES", "text"), "VAULT_CACERT_BYTES"),
     ] {
         assert!(error(&[LOGIN[0], LOGIN[1], variable]).contains(words), "{variable:?}");

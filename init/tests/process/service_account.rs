@@ -4,7 +4,7 @@ use tempfile::TempDir;
 
 use crate::support::fake_controller::FakeController;
 use crate::support::fake_vault::{Answer, FakeVault, RENEW, REVOKE, denied, errors, good, lease};
-use crate::support::harness::{CLIENT_TOKEN, Init, sandboxed_test};
+use crate::support::harness::{CLIENT_TOKEN, Init, make_first_renewal_due, sandboxed_test};
 use crate::support::identity::{AUDIENCE, token, variable};
 use crate::support::secrets::{SecretVolumes, engines};
 
@@ -73,11 +73,11 @@ sandboxed_test!(token_for_the_controller_never_logs_in, async {
     assert_eq!(vault.connections(), 0);
 });
 
-sandboxed_test!(long_token_of_the_label_is_only_for_kubernetes_auth, async {
-    for (metadata, seconds, from_label, code) in [
-        (r#"{"service_account_secret_name":""}"#, 31_536_000, "true", 0),
-        (r#"{"role":"web"}"#, 31_536_000, "true", 11),
-        (r#"{"role":"web"}"#, 432_000, "true", 0),
+sandboxed_test!(long_token_of_the_chart_is_only_for_kubernetes_auth, async {
+    for (metadata, seconds, method, code) in [
+        (r#"{"service_account_secret_name":""}"#, 31_536_000, "kubernetes", 0),
+        (r#"{"role":"web"}"#, 31_536_000, "kubernetes", 11),
+        (r#"{"role":"web"}"#, 432_000, "kubernetes", 0),
         (r#"{"role":"web"}"#, 31_536_000, "", 0),
     ] {
         let login = format!(r#"{{"auth":{{"client_token":"{CLIENT_TOKEN}","metadata":{metadata}}}}}"#);
@@ -89,7 +89,7 @@ sandboxed_test!(long_token_of_the_label_is_only_for_kubernetes_auth, async {
         let claims = wire::base64_encode(format!(r#"{{"aud":["vault"],"nbf":1,"exp":{}}}"#, 1 + seconds).as_bytes());
         std::fs::write(&pod.token_path, format!("header.{}.CANARY", claims.replace('=', ""))).unwrap();
 
-        let end = pod.init(&[("SETTINGS_FROM_LABEL", from_label)]).end().await;
+        let end = pod.init(&[("VAULT_AUTH_METHOD", method)]).end().await;
         let is_refused = end.message.contains("serviceAccountLogin.method to jwt");
         let is_revoked = vault.paths().iter().any(|path| path.contains(REVOKE));
         assert_eq!((end.code, is_refused, is_revoked), (Some(code), code != 0, code != 0), "{}", end.log);
@@ -114,6 +114,26 @@ sandboxed_test!(expired_login_is_named_and_blames_no_policy, async {
 
     let log = keep.stop().await.log;
     assert!(log.contains("service account token of its login has expired") && !log.contains("policy"), "{log}");
+});
+
+sandboxed_test!(failed_token_review_at_a_renewal_is_tried_again, async {
+    let vault = FakeVault::start(|path, n| match path {
+        RENEW if n == 0 => errors(403, "failed to validate token and secret still exist for web during renewal"),
+        RENEW => lease(3600),
+        _ => logs_in(path),
+    })
+    .await;
+
+    let pod = Pod::new(&vault);
+    let files = pod.init(&[]).end().await.directory;
+    make_first_renewal_due(&files, 21_600);
+
+    let mut keep = pod.run(files, &[], &["keep"]);
+    keep.wait_for_log("Renewed the token").await;
+
+    let log = keep.stop().await.log;
+    assert!(log.contains("TokenReview for this pod has failed") && !log.contains("policy"), "{log}");
+    assert_eq!(vault.paths().iter().filter(|path| path.contains(LOGIN)).count(), 1);
 });
 
 sandboxed_test!(error_never_repeats_the_token, async {

@@ -19,15 +19,17 @@ pub(crate) fn released() -> Result<Option<TempDir>> {
 }
 
 pub(crate) fn released_paths(commit: &str, paths: &[&str]) -> Result<Option<TempDir>> {
+    let found = Command::new("git").current_dir(repository()).args(["cat-file", "-e", commit]).output();
+    if !found.is_ok_and(|output| output.status.success()) {
+        println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
+        return Ok(None);
+    }
+
     let directory = tempfile::tempdir()?;
     let archive = directory.path().join("released.tar");
     let mut git = Command::new("git");
     git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).arg(commit).args(paths);
-
-    if !git.output().is_ok_and(|output| output.status.success()) {
-        println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
-        return Ok(None);
-    }
+    ensure!(git.status()?.success(), "{commit} lacks one of {paths:?}");
 
     let status = Command::new("tar").arg("-xf").arg(&archive).current_dir(&directory).status()?;
     ensure!(status.success(), "tar: {status}");

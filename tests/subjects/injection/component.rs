@@ -159,7 +159,9 @@ async fn with_role(bed: &Testbed) -> Result<()> {
         let (mut expected, found) = (admitted(&release, &labelled).await?, admitted(&release, &built).await?);
         // The component takes the chart's two settings from a ConfigMap.
         for container in &mut expected[2]["initContainers"].as_array_mut().context("no init container")?[..2] {
-            container["env"].as_array_mut().context("no variables")?.truncate(3);
+            let env = container["env"].as_array_mut().context("no variables")?;
+            env.truncate(3);
+            env.insert(1, json!({"name": "VAULT_AUTH_METHOD", "value": "kubernetes"}));
             container["envFrom"] = json!([{"configMapRef": {"name": "kubernetes-vault-login"}}]);
         }
 

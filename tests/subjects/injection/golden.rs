@@ -98,7 +98,8 @@ pub(super) fn agree_with_lint() -> Result<()> {
 
 /// The pods come from the commit of the last release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
-    const PODS: &str = "tests/subjects/injection/golden/pods";
+    // In the last release.
+    const PODS: &str = "tests/manifests/injection/golden/pods";
 
     let Some(released) = released_paths(releases::last().commit, &[PODS])? else { return Ok(()) };
     for (name, pod) in read(&released.path().join(PODS))? {

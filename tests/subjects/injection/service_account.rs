@@ -40,11 +40,12 @@ async fn without_reports(release: &Release<'_>) -> Result<()> {
     let spec = &stored["spec"];
     ensure!(names(&spec["volumes"]) == ["vault-credentials", "vault-login", "vault-env"], "{stored}");
 
-    let token = json!({"serviceAccountToken": {"expirationSeconds": 600, "path": "token"}});
+    let token = json!({"serviceAccountToken": {"expirationSeconds": 31_536_000, "path": "token"}});
     ensure!(named(&spec["volumes"], "vault-login")["projected"]["sources"][0] == token, "{stored}");
     ensure!(spec["containers"][0]["volumeMounts"].is_null(), "the application sees a token: {stored}");
 
-    let variables = ["VAULT_AUTH_ROLE", "SECRET_ENV", "SETTINGS_FROM_LABEL", "VAULT_ADDR", "VAULT_AUTH_MOUNT"];
+    let variables =
+        ["VAULT_AUTH_ROLE", "SECRET_ENV", "SETTINGS_FROM_LABEL", "VAULT_ADDR", "VAULT_AUTH_METHOD", "VAULT_AUTH_MOUNT"];
     ensure!(names(&spec["initContainers"][1]["env"]) == variables, "{stored}");
     ensure!(init_variable(&stored, "VAULT_AUTH_ROLE")["value"] == "long.name", "{stored}");
 

@@ -166,6 +166,11 @@ async fn stock_agent(bed: &Testbed) -> Result<()> {
     .await
 }
 
+const OWN_JWT_AUTH: &str = r#"vault auth enable -path=own-jwt jwt &&
+    kubectl create clusterrolebinding own-jwt --clusterrole=system:service-account-issuer-discovery --group=system:unauthenticated &&
+    vault write auth/own-jwt/config jwks_url="$API/openid/v1/jwks" jwks_ca_pem="$API_CA" &&
+    vault write auth/own-jwt/role/internal-app role_type=jwt user_claim=sub bound_audiences=only-vault"#;
+
 async fn errors(bed: &Testbed) -> Result<()> {
     with_existing_vault(bed, async |shell| {
         let good = pod("internal-app", "internal-app", PASSWORD);
@@ -207,6 +212,13 @@ async fn errors(bed: &Testbed) -> Result<()> {
         shell.one(r#"kubectl create configmap vault-ca --from-file=ca.crt="$VAULT_CACERT""#).await?;
         set("vault.caCert=,serviceAccountLogin.caConfigMap.name=vault-ca", "vault-ca.crt").await?;
         works().await?;
+
+        // JWT auth would accept the token for Kubernetes auth after the pod is deleted.
+        shell.one(OWN_JWT_AUTH).await?;
+        set("serviceAccountLogin.mount=own-jwt,serviceAccountLogin.method=kubernetes", "own-jwt").await?;
+        fails("serviceAccountLogin.method to jwt").await?;
+        shell.one("kubectl delete clusterrolebinding own-jwt").await?;
+
         set("serviceAccountLogin.mount=misspelt,serviceAccountLogin.method=kubernetes", "misspelt").await?;
         fails("`vault auth list` must show misspelt/").await.map(drop)
     })

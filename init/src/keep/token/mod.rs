@@ -1,5 +1,6 @@
 //! Keeps the pod's Vault tokens valid.
 
+mod login_check;
 pub(super) mod requests;
 mod schedule;
 pub(super) mod store;

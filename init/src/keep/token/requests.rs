@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use super::login_check;
 use super::schedule::Answer;
 use crate::config::Config;
 use crate::context::Context;
@@ -25,13 +26,6 @@ const TOKEN_IS_UNKNOWN: [&str; 2] = ["invalid token", "bad token"];
 
 /// Vault answers 500 with this error, although it works.
 const PAST_MAX_TTL: [&str; 1] = ["past the max TTL"];
-
-/// OpenBao's Kubernetes auth checks the service account token of the login again at each renewal.
-const LOGIN_HAS_EXPIRED: [&str; 1] = ["invalid expiration time (exp) claim"];
-
-const LOGIN_REMEDY: &str = "The service account token of its login has expired, so the pod logs in again, and replaces its dynamic \
-     credentials. Set the chart's serviceAccountLogin.method to kubernetes, or raise expirationSeconds with manual injection. \
-     The API server may limit that time with --service-account-max-token-expiration.";
 
 /// What earlier answers have shown about the pod's role. All tokens of a pod have the same role.
 #[derive(Default)]
@@ -140,7 +134,7 @@ impl TokenRequest {
     }
 
     fn failed(&self, verb: &str, error: &VaultError) -> Answer {
-        let remedy = if error.contains(&LOGIN_HAS_EXPIRED) { LOGIN_REMEDY } else { error.remedy().unwrap_or_default() };
+        let remedy = login_check::of(error).map(|(_, remedy)| remedy).or(error.remedy()).unwrap_or_default();
         log::error(format!("Cannot {verb} {}: {}. {remedy}", self.name, error.text()).trim_end());
         classify(error)
     }
@@ -169,9 +163,13 @@ pub(crate) async fn is_token_revoked(config: &Config, limit: Duration) -> bool {
 }
 
 pub(crate) fn classify(error: &VaultError) -> Answer {
+    if let Some((answer, _)) = login_check::of(error) {
+        return answer;
+    }
+
     match error {
         _ if error.contains(&TOKEN_IS_UNKNOWN) => Answer::Unknown,
-        _ if error.contains(&PAST_MAX_TTL) || error.contains(&LOGIN_HAS_EXPIRED) => Answer::Refused,
+        _ if error.contains(&PAST_MAX_TTL) => Answer::Refused,
         VaultError::Refused { status: 403, .. } => Answer::Forbidden,
         VaultError::Refused { .. } => Answer::Refused,
         VaultError::Untrusted(_) => Answer::Untrusted,

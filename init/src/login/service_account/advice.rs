@@ -99,7 +99,8 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
 pub(super) fn of_long_life(login: &ServiceAccount) -> String {
     format!(
         "auth/{} is not Kubernetes auth, so it would accept this pod's service account token long after the pod is deleted. \
-         Set the chart's serviceAccountLogin.method to jwt, and replace the pod.",
+         Set the chart's serviceAccountLogin.method to jwt, or lower expirationSeconds in the Kustomize component. Then \
+         replace the pod.",
         login.mount
     )
 }

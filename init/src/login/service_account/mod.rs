@@ -16,10 +16,10 @@ use crate::clock::{self, FOREVER};
 use crate::config::ServiceAccount;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
+use crate::log;
 use crate::secrets::deliver::Session;
 use crate::secrets::read_vault::reader::open_connections;
 use crate::vault::{GracePeriod, Retries, Vault, VaultError, VaultOptions};
-use crate::{log, variables};
 
 /// For one try. Kubernetes auth asks the API server, and gives up after 30 s. Only then does Vault answer.
 const TRY_MAX: Duration = Duration::from_secs(35);
@@ -93,7 +93,7 @@ impl ServiceAccountLogin {
             }
         };
 
-        let written = if variables::is_from_label() && token.claims.is_long_lived() && !login.is_from_kubernetes_auth()
+        let written = if account.is_kubernetes_auth && token.claims.is_long_lived() && !login.is_from_kubernetes_auth()
         {
             Err(ExitError::new(Cause::Login, advice::of_long_life(account)))
         } else {

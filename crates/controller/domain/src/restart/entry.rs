@@ -98,10 +98,11 @@ impl Entry {
     }
 
     /// The rollout that holds up this pod's restart may have ended before the pod has reported.
-    pub(super) fn needs_read_for(&self, request: &Request) -> bool {
+    pub(super) fn needs_read_for(&self, request: &Request, now: Timestamp) -> bool {
         let (Some(workload), Some(_)) = (self.workload(), &self.progress) else { return false };
 
-        !workload.replaces(request) && self.read_at < Some(request.since)
+        // After a step back of the clock, no read would be later than the report.
+        !workload.replaces(request) && self.read_at < Some(request.since) && request.since <= now
     }
 
     pub(super) fn restarts_often(&self, now: Timestamp) -> bool {

@@ -123,7 +123,7 @@ impl Scheduler {
     }
 
     fn start_reads(&mut self, requests: &[Request], owners: &BTreeSet<&Owner>, now: Timestamp) -> Vec<Step> {
-        let held_up = requests.iter().filter(|request| self.entries[&request.owner].needs_read_for(request));
+        let held_up = requests.iter().filter(|request| self.entries[&request.owner].needs_read_for(request, now));
         let held_up: BTreeSet<&Owner> = held_up.map(|request| &request.owner).collect();
 
         let idle = self.entries.iter().filter(|(owner, _)| !self.running.contains_key(*owner));

@@ -204,6 +204,7 @@ fn report_of_a_new_pod_causes_one_read_of_its_rollout() {
     let mut scheduler = scheduler([]);
     scheduler.on_restarted(workload(&old, Some(100), 1), at(100));
 
+    assert_eq!(scheduler.start_steps(std::slice::from_ref(&new), at(99)), [], "the clock has stepped back");
     assert_eq!(scheduler.start_steps(std::slice::from_ref(&old), at(101)), []);
     assert_eq!(scheduler.start_steps(std::slice::from_ref(&new), at(101)), [Step::Read(old.owner.clone())]);
 

@@ -52,6 +52,8 @@ spec:
       value: restart
     - name: VAULT_ADDR
       value: https://vault.example
+    - name: VAULT_AUTH_METHOD
+      value: kubernetes
     - name: VAULT_AUTH_MOUNT
       value: kubernetes
     image: localhost/kubernetes-vault/init:golden
@@ -99,6 +101,8 @@ spec:
       value: restart
     - name: VAULT_ADDR
       value: https://vault.example
+    - name: VAULT_AUTH_METHOD
+      value: kubernetes
     - name: VAULT_AUTH_MOUNT
       value: kubernetes
     image: localhost/kubernetes-vault/init:golden

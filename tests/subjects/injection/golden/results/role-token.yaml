@@ -31,6 +31,8 @@ spec:
       value: 'true'
     - name: VAULT_ADDR
       value: https://vault.example
+    - name: VAULT_AUTH_METHOD
+      value: kubernetes
     - name: VAULT_AUTH_MOUNT
       value: kubernetes
     image: localhost/kubernetes-vault/init:golden
