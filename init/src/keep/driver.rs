@@ -166,6 +166,10 @@ impl Driver {
                 return Ok(Event::Refresh);
             }
 
+            if let Some(at) = self.refresh.repeat_at.take_if(|at| *at <= now.boot) {
+                return Ok(Event::ReadAgain(at));
+            }
+
             let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
             let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
             tokio::select! {
@@ -193,6 +197,9 @@ impl Driver {
     }
 
     fn on_finished(&mut self, finished: Finished) -> Event {
+        if finished.is_new_version {
+            self.refresh.repeat_at = None;
+        }
         if finished.is_rolled_back {
             self.warnings.on_rollback(self.last_step);
         }

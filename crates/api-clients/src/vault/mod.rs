@@ -4,6 +4,7 @@
 //! Only the set-up uses `any_request.rs`.
 
 mod any_request;
+mod last_write;
 mod login;
 mod responses;
 mod settings;
@@ -25,6 +26,7 @@ use serde_json::Value;
 use util::causes::with_causes;
 use verdicts::{Answer, Answers, Content};
 
+use self::last_write::LastWrite;
 pub use self::login::LoginError;
 pub use self::settings::{Settings, Token};
 use crate::clock::now_millis;
@@ -47,6 +49,7 @@ pub struct Vault {
     headers: HeaderMap,
     /// VAULT_HEADERS may have another one.
     user_agent: &'static str,
+    last_write: LastWrite,
     /// Only the watcher has one. It does not wait for a busy Vault here, because a quota may concern only one mount.
     pub rate_limit: Option<Rc<RateLimit>>,
 }
@@ -135,10 +138,13 @@ impl Vault {
 
         let start = async || {
             let request = self.client.request(method.clone(), url).header(USER_AGENT, self.user_agent);
-            let request = request.headers(self.headers.clone());
+            let request = request.headers(self.headers.clone()).headers(self.last_write.headers());
             let request = if body.is_empty() { request } else { request.body(body.to_vec()) };
 
-            request.send().await.map(http::Response::<reqwest::Body>::from).map_err(|error| self.request_error(error))
+            let response = request.send().await.map_err(|error| self.request_error(error))?;
+            self.last_write.note(response.status(), response.headers());
+
+            Ok::<_, RequestError>(http::Response::<reqwest::Body>::from(response))
         };
         request::send(limits, start).await
     }

@@ -78,6 +78,7 @@ impl Vault {
             namespace,
             headers,
             user_agent: crate::request::USER_AGENT,
+            last_write: super::LastWrite::default(),
             rate_limit: None,
         })
     }

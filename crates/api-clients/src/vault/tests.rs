@@ -168,3 +168,28 @@ async fn agent_may_listen_on_a_unix_socket() {
     let answers = vault.ask([references::parse("kv/a").unwrap().source].into(), Scope::Kv).await;
     assert_eq!(answers.by_source["kv/a"].content, Content::Denied);
 }
+
+#[tokio::test]
+async fn request_after_a_write_has_its_index() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    let all = [("VAULT_ADDR", address.as_str())];
+    let vault = Vault::with_token(&Settings { variable: &variables(&all), home: "/nonexistent".into() }, b"a").unwrap();
+
+    for (expected, response) in [(None, "X-Vault-Index: first\r\n"), (Some("first"), ""), (Some("first"), "")] {
+        let answer = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut lines = BufReader::new(&mut stream).lines();
+            let mut index = None;
+            while let Some(line) = lines.next_line().await.unwrap().filter(|line| !line.is_empty()) {
+                index = index.or(line.strip_prefix("x-vault-index: ").map(str::to_owned));
+            }
+
+            stream.write_all(format!("HTTP/1.0 204 No Content\r\n{response}\r\n").as_bytes()).await.unwrap();
+            index
+        };
+
+        let (reply, index) = tokio::join!(vault.request(Method::POST, "a", &Value::Null), answer);
+        assert_eq!((reply.unwrap().status, index.as_deref()), (204, expected));
+    }
+}

@@ -23,9 +23,14 @@ const AVERAGE_INTERVAL: Duration = Duration::from_secs(10);
 /// This many rounds need not wait for that, so that a correction arrives as fast as the wrong value.
 const QUICK_ROUNDS: u32 = 3;
 
+/// A standby of Vault may not have the change yet. If a round finds no new version, the secrets are read once more.
+const REPLICATION_WAIT: Duration = Duration::from_secs(2);
+
 pub(crate) struct Refresh {
     path: Option<PathBuf>,
     schedule: Schedule,
+    /// When the last round is repeated, unless it finds a new version.
+    pub(crate) repeat_at: Option<Time>,
     /// The annotation had this mark when the last round started.
     pub(crate) started_for: Option<u32>,
 }
@@ -36,7 +41,7 @@ impl Refresh {
             LoginMethod::AppRole(_) => context.identity_volume.as_ref().map(|volume| volume.path.join(FILE)),
             LoginMethod::ServiceAccount(account) => Some(account.token_path.with_file_name(FILE)),
         };
-        Self { path, started_for: None, schedule: Schedule::default() }
+        Self { path, started_for: None, repeat_at: None, schedule: Schedule::default() }
     }
 
     /// Reads the annotation, and returns whether a round starts now.
@@ -48,6 +53,7 @@ impl Refresh {
 
         let starts = self.schedule.take_round(now);
         if starts {
+            self.repeat_at = Some(now + REPLICATION_WAIT);
             self.started_for = value.and_then(|value| refresh_mark(&value));
             log::debug("Reading the secrets and checking the leases, as the annotation vault-refresh asks.");
         }
@@ -56,7 +62,7 @@ impl Refresh {
     }
 
     pub(crate) fn wake_at(&self) -> Option<Time> {
-        self.schedule.due
+        self.schedule.due.into_iter().chain(self.repeat_at).min()
     }
 }
 
