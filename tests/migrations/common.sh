@@ -51,8 +51,10 @@ ready_pods() {
         jq -r '.items[] | select(.metadata.deletionTimestamp == null and .status.containerStatuses[0].ready) | .status.podIP'
 }
 
-# `_raw` is the whole secret, which the operator adds. The page says that it is gone afterwards.
-request() { curl --silent --show-error --fail --max-time 5 "http://$1:8080/" | grep -v '^\(/etc/web/\)\?_raw='; }
+# `_raw` is the whole secret, which the operator adds. The page says that it is gone afterwards. The other variable is ours.
+request() {
+    curl --silent --show-error --fail --max-time 5 "http://$1:8080/" | grep -Ev '^((/etc/web/)?_raw|VAULT_NEEDS_KUBELET_1_35)='
+}
 request_any() { request "$(ready_pods "$1" | head -n 1)"; }
 
 # start NAME: the Deployment, with two replicas that get requests only when they listen.
