@@ -126,7 +126,8 @@ async fn missing_rules(needs: &[(&String, &BTreeSet<&str>)], servers: &Servers) 
     }
 
     Err(Failure::unknown(format!(
-        "Vault does not say what this token may do. It needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
+        "Vault does not say what this token may do. A standby may still lack a new token or namespace: then run the \
+         command again. Otherwise the token needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
     )))
 }
 
