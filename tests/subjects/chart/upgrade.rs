@@ -122,6 +122,8 @@ fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
 
         if let Some(restarts) = file["restarts"].as_object_mut() {
             restarts.entry("rollouts").or_insert(false.into());
+            // The released chart renders its default, which would forbid quick restarts.
+            restarts.retain(|key, value| key != "interval" || value != "1m");
         }
 
         let pod = &object["spec"]["template"]["spec"];
