@@ -197,9 +197,6 @@ impl Driver {
     }
 
     fn on_finished(&mut self, finished: Finished) -> Event {
-        if finished.is_new_version {
-            self.refresh.repeat_at = None;
-        }
         if finished.is_rolled_back {
             self.warnings.on_rollback(self.last_step);
         }

@@ -21,22 +21,27 @@ sandboxed_test!(start_costs_three_requests_and_a_refresh_one, async {
     assert_eq!(vault.paths()[..4], [LOGIN, "sys/internal/ui/mounts/kv/a", SECRET, SECRET]);
 });
 
-sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_the_change, async {
+sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
+    // The standby has the change of the other secret in time.
     let vault = FakeVault::start(|path, earlier| {
-        let version = if earlier < 2 { 1 } else { 2 };
+        let version = match (path, earlier) {
+            (_, 0) | (SECRET, 1) => 1,
+            (SECRET, _) => 3,
+            _ => 2,
+        };
         let metadata = format!(r#"{{"version":{version},"created_time":"2026-01-0{version}T00:00:00.5Z"}}"#);
         let body = format!(r#"{{"data":{{"data":{{"k":"CANARY-{version}"}},"metadata":{metadata}}}}}"#);
-        if path == SECRET { Answer::Json(200, body) } else { logs_in(path) }
+        if path.starts_with("kv/data/") { Answer::Json(200, body) } else { logs_in(path) }
     })
     .await;
 
     let pod = Pod::new(&vault);
     let volumes = SecretVolumes::new();
-    let env = volumes.variables(&[FILES]);
+    let env = volumes.variables(&[("SECRET_FILES", "a=kv/a#k\nb=kv/b#k")]);
     std::fs::write(std::path::Path::new(&pod.token_path).with_file_name("refresh"), "1").unwrap();
 
     let mut keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
-    keep.wait_for_log("to version 2").await;
+    keep.wait_for_log("to version 3").await;
     assert_eq!(vault.tokens_at(SECRET).len(), 3);
 });
 

@@ -32,7 +32,6 @@ use crate::{log, variables};
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
-    pub(crate) is_new_version: bool,
     pub(crate) is_rolled_back: bool,
     pub(crate) expired_certificates: BTreeSet<String>,
     pub(crate) refused_value: Option<RefusedValue>,
@@ -43,7 +42,6 @@ impl Finished {
         Self {
             event,
             observation: None,
-            is_new_version: false,
             is_rolled_back: false,
             expired_certificates: BTreeSet::new(),
             refused_value: None,
@@ -172,14 +170,10 @@ impl SecretDriver {
                 }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
-
-                let last_version = self.versions.get(&self.shared.plan.sources[source].to_string());
-                let is_new_version = version.as_ref() != last_version;
                 let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
                 Finished {
                     event,
                     observation,
-                    is_new_version,
                     is_rolled_back,
                     expired_certificates,
                     refused_value: refused_value.map(|refused| *refused),

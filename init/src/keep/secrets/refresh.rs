@@ -23,13 +23,13 @@ const AVERAGE_INTERVAL: Duration = Duration::from_secs(10);
 /// This many rounds need not wait for that, so that a correction arrives as fast as the wrong value.
 const QUICK_ROUNDS: u32 = 3;
 
-/// A standby of Vault may not have the change yet. If a round finds no new version, the secrets are read once more.
+/// A standby of Vault may not have the change yet. So the secrets are read once more, this long after a round.
 const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Refresh {
     path: Option<PathBuf>,
     schedule: Schedule,
-    /// When the last round is repeated, unless it finds a new version.
+    /// When the reads of the last round are repeated.
     pub(crate) repeat_at: Option<Time>,
     /// The annotation had this mark when the last round started.
     pub(crate) started_for: Option<u32>,
