@@ -53,10 +53,14 @@ async fn connect_after_changes(
                 in_use = current;
                 tracing::info!("the CA of the cluster has changed");
             }
-            Err(cause) if warnings.admit(&cause).is_some() => {
-                tracing::warn!("the CA of the cluster has changed, but cannot be used yet: {cause}. Trying again");
+            Err(cause) => {
+                if let Some(omitted) = warnings.admit(&cause) {
+                    tracing::warn!(
+                        omitted,
+                        "the cluster has a new CA, which cannot be used yet: {cause}. Trying again"
+                    );
+                }
             }
-            Err(_) => {}
         }
     }
 }

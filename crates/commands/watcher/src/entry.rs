@@ -191,7 +191,7 @@ impl Entry {
     /// Returns the value to set, once a log from after the change shows that the sidecar needs it.
     pub(super) fn due_refresh(&self, now: Instant) -> Option<&str> {
         let value = self.wanted_refresh.as_deref()?;
-        let is_certain = !self.has_new_facts && !self.has_new_answer && self.seen_at() >= self.changed_at;
+        let is_certain = !self.has_new_facts && !self.has_new_answer && !self.needs_log_for_refresh();
 
         (is_certain && self.attempt.as_ref().is_none_or(|last| last.allows(value, now))).then_some(value)
     }

@@ -8,7 +8,7 @@
 //! | `pods.rs`, `logs.rs`, `vault.rs` | the loops that bring facts |
 //! | `refresh.rs` | the loop that patches pods |
 //! | `selector.rs` | which pods that loop may patch |
-//! | `pace.rs` | when a loop makes its next pass |
+//! | `wakeup.rs` | when a loop makes its next pass |
 //! | `cluster_ca.rs` | the loop that follows a new CA of the cluster |
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
 //! | `vault_schedule.rs`, `patches.rs` | when Vault is asked for a path, and when a pod is patched again |
@@ -22,7 +22,6 @@ mod entry;
 mod flags;
 mod logs;
 mod metrics;
-mod pace;
 mod patches;
 mod pods;
 mod refresh;
@@ -34,6 +33,7 @@ mod state;
 mod tests;
 mod vault;
 mod vault_schedule;
+mod wakeup;
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -131,11 +131,11 @@ async fn follow(flags: &Flags, namespace: Option<&str>, snapshots: watch::Sender
 }
 
 async fn judge(state: &RefCell<State>) -> ! {
-    let pace = state.borrow().judge_pace.clone();
+    let wakeup = state.borrow().judge_wakeup.clone();
 
     loop {
         state.borrow_mut().judge(Instant::now(), now_seconds());
-        pace.pause().await;
+        wakeup.pause().await;
     }
 }
 

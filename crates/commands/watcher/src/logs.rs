@@ -30,8 +30,8 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let mut waiting = Vec::new();
 
     // It outlives a pass, so that reads which keep ending do not delay the next one.
-    let pace = state.borrow().log_pace.clone();
-    let mut pause = pin!(pace.pause());
+    let wakeup = state.borrow().log_wakeup.clone();
+    let mut pause = pin!(wakeup.pause());
 
     loop {
         tokio::select! {
@@ -39,7 +39,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
                 busy_nodes.remove(&node);
             }
             () = &mut pause, if waiting.is_empty() => {
-                pause.set(pace.pause());
+                pause.set(wakeup.pause());
                 waiting = Vec::from_iter(state.borrow().due_logs(Instant::now(), &busy_nodes));
             }
         }

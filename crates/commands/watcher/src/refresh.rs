@@ -33,7 +33,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
     let refresher = Refresher { cluster, state, rate_limit, warnings: LogLimit::default() };
 
-    let pace = state.borrow().refresh_pace.clone();
+    let wakeup = state.borrow().refresh_wakeup.clone();
     let mut turns = FuturesUnordered::new();
     let mut busy_namespaces = BTreeSet::new();
     let mut last_namespace = String::new();
@@ -50,7 +50,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
             Some(namespace) = turns.next() => {
                 busy_namespaces.remove(&namespace);
             }
-            () = pace.pause() => {}
+            () = wakeup.pause() => {}
         }
     }
 }

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
-use super::pace::Pace;
 use super::patches::{Attempt, Outcome};
 use super::vault_schedule::VaultSchedule;
+use super::wakeup::Wakeup;
 
 /// A quiet watch and the check of the token each give a sign every 30 s.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
@@ -32,9 +32,9 @@ pub(super) struct State {
     pub(super) vault: Contact,
     pub(super) vault_schedule: VaultSchedule,
     pub(super) refreshes: BTreeMap<Outcome, u64>,
-    pub(super) judge_pace: Pace,
-    pub(super) log_pace: Pace,
-    pub(super) refresh_pace: Pace,
+    pub(super) judge_wakeup: Wakeup,
+    pub(super) log_wakeup: Wakeup,
+    pub(super) refresh_wakeup: Wakeup,
     answers: Answers,
     selection: Selection,
     /// Answers that have changed since the pods were judged.
@@ -98,9 +98,9 @@ impl State {
             vault: Contact::default(),
             vault_schedule: VaultSchedule::new(refresh_interval),
             refreshes: BTreeMap::new(),
-            judge_pace: Pace::default(),
-            log_pace: Pace::default(),
-            refresh_pace: Pace::default(),
+            judge_wakeup: Wakeup::default(),
+            log_wakeup: Wakeup::default(),
+            refresh_wakeup: Wakeup::default(),
             selection: Selection::new(None, &answers.namespace, false),
             answers,
             changed_sources: BTreeSet::new(),
@@ -202,7 +202,7 @@ impl State {
         }
 
         if entry.needs_log_for_refresh() {
-            self.judge_pace.wake();
+            self.judge_wakeup.wake();
         }
 
         let problem = log.line.as_ref().err().cloned();
@@ -223,7 +223,7 @@ impl State {
         if self.answers.by_source.get(&source.to_string()) != Some(&answer) {
             self.answers.by_source.insert(source.to_string(), answer);
             self.changed_sources.insert(source.clone());
-            self.judge_pace.wake();
+            self.judge_wakeup.wake();
         }
     }
 
@@ -257,9 +257,9 @@ impl State {
             }
 
             if entry.needs_log_for_refresh() {
-                self.log_pace.wake();
+                self.log_wakeup.wake();
             } else if entry.due_refresh(now).is_some() {
-                self.refresh_pace.wake();
+                self.refresh_wakeup.wake();
             }
         }
     }

@@ -116,7 +116,7 @@ pub fn may_still_be_sent(ttl: Duration, age: Duration) -> bool {
 }
 
 /// The verdicts on attempts of one instance.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settlement {
     pub verdicts: Vec<(AttemptId, Verdict)>,
     /// The instance needs no further attempt.

@@ -63,7 +63,7 @@ pub(crate) struct Reporter {
     /// The next step adds these. They need an Event, but must not stop a restart.
     pub(crate) warnings: Report,
     /// Before the first request for a restart.
-    pub(crate) merge_time: Duration,
+    merge_time: Duration,
     health: Health,
     failing_since: Option<Time>,
     /// What holds since the last step.
@@ -82,10 +82,10 @@ pub(crate) struct Reporter {
 }
 
 impl Reporter {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(merge_time: Duration, seed: u64) -> Self {
         Self {
             warnings: Report::default(),
-            merge_time: MERGE_TIME,
+            merge_time,
             health: Health::default(),
             failing_since: None,
             current: Conditions::default(),
@@ -243,14 +243,14 @@ mod tests {
 
     #[test]
     fn short_failure_is_not_reported() {
-        let reporter = &mut Reporter::new(1);
+        let reporter = &mut Reporter::new(MERGE_TIME, 1);
         assert_eq!(run(reporter, (SEALED, false), 0, 5, ReportAnswer::Accepted), []);
         assert_eq!(run(reporter, (HEALTHY, false), 5, 9_000, ReportAnswer::Accepted), []);
     }
 
     #[test]
     fn failure_repeats_and_its_end_is_reported_once() {
-        let reporter = &mut Reporter::new(1);
+        let reporter = &mut Reporter::new(MERGE_TIME, 1);
         let reports = run(reporter, (SEALED, false), 0, 100, ReportAnswer::Accepted);
         assert_eq!((reports.len(), &reports[0]), (4, &(6, "failure=vault-unavailable".to_owned())));
         assert_eq!(
@@ -261,14 +261,14 @@ mod tests {
 
     #[test]
     fn any_failure_is_part_of_a_request_to_restart() {
-        let reports = run(&mut Reporter::new(1), (SEALED, true), 0, 2, ReportAnswer::Accepted);
+        let reports = run(&mut Reporter::new(MERGE_TIME, 1), (SEALED, true), 0, 2, ReportAnswer::Accepted);
         assert_eq!(reports, [(1, "outdated&failure=vault-unavailable".to_owned())]);
     }
 
     #[test]
     fn only_a_pod_with_several_secrets_waits_for_more_changes() {
         for (secrets, second) in [(1, 0), (2, 1)] {
-            let reporter = &mut Reporter { merge_time: merge_time(secrets), ..Reporter::new(1) };
+            let reporter = &mut Reporter::new(merge_time(secrets), 1);
 
             assert_eq!(run(reporter, (HEALTHY, true), 0, 2, ReportAnswer::Accepted), [(second, "outdated".into())]);
         }
@@ -279,7 +279,7 @@ mod tests {
         let refused = ReportAnswer::Failed { retry_after: Duration::ZERO };
 
         for withdrawn in [(HEALTHY, false), (SEALED, true)] {
-            let reporter = &mut Reporter::new(1);
+            let reporter = &mut Reporter::new(MERGE_TIME, 1);
             run(reporter, (HEALTHY, true), 0, 2, ReportAnswer::Accepted);
             run(reporter, (HEALTHY, true), 2, 80, refused);
 
@@ -292,7 +292,7 @@ mod tests {
         let failed = ReportAnswer::Failed { retry_after: Duration::ZERO };
 
         for before in [(HEALTHY, false), (SEALED, true)] {
-            let reporter = &mut Reporter::new(1);
+            let reporter = &mut Reporter::new(MERGE_TIME, 1);
             run(reporter, before, 0, 10, ReportAnswer::Accepted);
             run(reporter, (HEALTHY, true), 10, 12, failed);
 
@@ -303,7 +303,7 @@ mod tests {
     #[test]
     fn withdrawal_ends_when_the_leader_has_forgotten_the_request() {
         let failed = ReportAnswer::Failed { retry_after: Duration::ZERO };
-        let reporter = &mut Reporter::new(1);
+        let reporter = &mut Reporter::new(MERGE_TIME, 1);
         run(reporter, (HEALTHY, true), 1_000, 1_002, failed);
 
         assert!(run(reporter, (HEALTHY, false), 1_002, 1_602, failed).len() > 1);
@@ -314,7 +314,7 @@ mod tests {
     fn expiry_is_reported_from_its_warning() {
         let health = Health { expiry: Some(Expiry { warn_from: secs(80), at: secs(100) }), ..HEALTHY };
         assert_eq!(
-            run(&mut Reporter::new(1), (health, false), 0, 90, ReportAnswer::Accepted),
+            run(&mut Reporter::new(MERGE_TIME, 1), (health, false), 0, 90, ReportAnswer::Accepted),
             [(81, "expires-in=19".into())]
         );
     }
@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn expired_variable_is_reported_for_five_minutes() {
         let health = Health { replaced: Some(Replaced { expires: secs(100), since: secs(0) }), ..HEALTHY };
-        let reports = run(&mut Reporter::new(1), (health, false), 0, 9_000, ReportAnswer::Accepted);
+        let reports = run(&mut Reporter::new(MERGE_TIME, 1), (health, false), 0, 9_000, ReportAnswer::Accepted);
         assert_eq!(reports[0], (1, "replaced-expires-in=99".to_owned()));
         assert_eq!(reports.last(), Some(&(401, String::new())));
     }
@@ -330,6 +330,6 @@ mod tests {
     #[test]
     fn urgent_restart_is_requested_more_often() {
         let health = Health { replaced: Some(Replaced { expires: secs(20), since: secs(0) }), ..HEALTHY };
-        assert!(run(&mut Reporter::new(1), (health, true), 0, 20, ReportAnswer::Accepted).len() >= 6);
+        assert!(run(&mut Reporter::new(MERGE_TIME, 1), (health, true), 0, 20, ReportAnswer::Accepted).len() >= 6);
     }
 }

@@ -28,8 +28,7 @@ pub(crate) struct ReportSender {
 impl ReportSender {
     pub(crate) fn new(context: Arc<Context>, seed: u64) -> Self {
         let restart_answers = RestartAnswers::new(read_restartable(&context.config.credentials_path));
-        let mut reporter = Reporter::new(seed);
-        reporter.merge_time = merge_time(context.source_count());
+        let reporter = Reporter::new(merge_time(context.source_count()), seed);
 
         Self { context, reporter, requests: JoinSet::new(), restart_answers, has_logged: false }
     }

@@ -9,7 +9,7 @@ use super::pod::Pod;
 use super::properties::{Property, Violation};
 use super::scenario::{Scenario, secs};
 use crate::clock::Time;
-use crate::keep::report::reporter::{MERGE_TIME, ReportAnswer, Reporter};
+use crate::keep::report::reporter::{MERGE_TIME, ReportAnswer, Reporter, merge_time};
 use crate::keep::retry::GAP;
 use crate::secrets::plan::Usage;
 
@@ -32,7 +32,7 @@ pub(super) struct Reports {
 impl Reports {
     pub(super) fn new(scenario: &Scenario) -> Self {
         Self {
-            reporter: Reporter::new(scenario.seed),
+            reporter: Reporter::new(merge_time(scenario.secrets.len()), scenario.seed),
             first_values: Vec::new(),
             outdated_since: None,
             last: None,
@@ -47,7 +47,7 @@ impl Reports {
     }
 
     pub(super) fn keep_started(&mut self, now: Time) {
-        self.reporter = Reporter::new(now.as_secs());
+        self.reporter = Reporter::new(merge_time(self.first_values.len()), now.as_secs());
         self.last = None;
         self.resumed(now);
     }

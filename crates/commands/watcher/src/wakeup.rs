@@ -12,9 +12,9 @@ use super::TICK;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Default)]
-pub(super) struct Pace(Rc<Notify>);
+pub(super) struct Wakeup(Rc<Notify>);
 
-impl Pace {
+impl Wakeup {
     pub(super) fn wake(&self) {
         self.0.notify_one();
     }
