@@ -102,7 +102,7 @@ serviceAccountLogin:
   injection: true
   # The path of Vault's Kubernetes auth or JWT auth.
   mount: kubernetes
-  # The type of that mount: kubernetes or jwt. It may be empty if that is the mount's name. For Kubernetes auth, the token
+  # The type of that mount: kubernetes or jwt. Required, unless the path is `jwt`. For Kubernetes auth, the token
   # for the login lasts a year, or until its pod is deleted, because OpenBao checks it again at each renewal.
   method: ""
   # Of the token for the login: the `audience` of your roles. If empty, that of the API server.

@@ -21,14 +21,15 @@
 {{- fail "vault.addr is missing: with serviceAccountLogin.enabled, pods connect to Vault by themselves, and need its address" -}}
 {{- end -}}
 {{- $isOurs := has $values.audience (list "kubernetes-vault-applications" "kubernetes-vault-login") -}}
-{{- $method := $values.method | default (ternary "jwt" (get $variables "VAULT_AUTH_MOUNT") $isOurs) -}}
-{{- if not (has $method (list "kubernetes" "jwt")) -}}
+{{- /* The path `kubernetes` tells nothing: with JWT auth there, no pod would start with the long token. */ -}}
+{{- if not (or $values.method $isOurs (eq (get $variables "VAULT_AUTH_MOUNT") "jwt")) -}}
 {{- fail "serviceAccountLogin.method is missing: set it to kubernetes or jwt, as `vault auth list` shows for the mount. If pods use both, set jwt" -}}
 {{- end -}}
-{{- if and $isOurs (eq $method "kubernetes") -}}
+{{- $isKubernetesAuth := eq ($values.method | default "") "kubernetes" -}}
+{{- if and $isOurs $isKubernetesAuth -}}
 {{- fail (printf "serviceAccountLogin.method is kubernetes, but the audience %s belongs to JWT auth: delete that value" $values.audience) -}}
 {{- end -}}
-{{- if eq $method "kubernetes" }}{{ $_ := set $variables "VAULT_AUTH_METHOD" $method }}{{ end -}}
+{{- if $isKubernetesAuth }}{{ $_ := set $variables "VAULT_AUTH_METHOD" "kubernetes" }}{{ end -}}
 {{- range $name, $value := $variables }}{{ if $value }}{{ $env = append $env (dict "name" $name "value" $value) }}{{ end }}{{ end -}}
 {{- include "kubernetes-vault.mutatingPolicy" (dict
   "root" .
@@ -38,7 +39,7 @@
   "settings" (dict
     "calls" (and .Values.controller.enabled .Values.calls.enabled $values.rolesHaveAudience | default false)
     "env" $env
-    "isKubernetesAuth" (eq $method "kubernetes")
+    "isKubernetesAuth" $isKubernetesAuth
     "loginAudience" ($values.audience | default "")
     "vaultCaSources" $sources)) -}}
 {{- end -}}

@@ -104,7 +104,8 @@ fn empty_keys() -> Result<()> {
 }
 
 fn unsafe_values() -> Result<()> {
-    const NO_CONTROLLER: &str = "controller.enabled=false,serviceAccountLogin.enabled=true";
+    const NO_CONTROLLER: &str =
+        "controller.enabled=false,serviceAccountLogin.enabled=true,serviceAccountLogin.method=kubernetes";
 
     for (values, words) in [
         ("watchNamespace=~^team-", "teams: {approles:"),

@@ -87,7 +87,8 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
 async fn without_a_controller(bed: &Testbed) -> Result<()> {
     let Some(released) = released()? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
-    let login = "--set=vault.addr=https://vault,serviceAccountLogin.mount=own,serviceAccountLogin.audience=own";
+    // The default path of Kubernetes auth may have JWT auth.
+    let login = "--set=vault.addr=https://vault,serviceAccountLogin.audience=own";
     let settings = async || {
         let path = r#"-o=jsonpath={.items[*].spec.variables[?(@.name=="env")]}{.items[*].spec.variables[?(@.name=="loginAudience")]}"#;
         bed.kubectl(&["get", "mutatingadmissionpolicy", INSTANCE, path]).await
@@ -122,8 +123,6 @@ fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
 
         if let Some(restarts) = file["restarts"].as_object_mut() {
             restarts.entry("rollouts").or_insert(false.into());
-            // The released chart renders its default, which would forbid quick restarts.
-            restarts.retain(|key, value| key != "interval" || value != "1m");
         }
 
         let pod = &object["spec"]["template"]["spec"];
@@ -132,7 +131,15 @@ fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
     };
 
     for (name, old) in before {
-        ensure!(view(old)? == view(&after[name])?, "{name} had {}\n\nand has {}", view(old)?, view(&after[name])?);
+        let mut expected = view(old)?;
+        let found = view(&after[name])?;
+
+        // The released chart renders its default, which would forbid quick restarts.
+        if let Some(restarts) = expected.pointer_mut("/0/restarts").and_then(Value::as_object_mut) {
+            restarts.remove("interval");
+        }
+
+        ensure!(found == expected, "{name} had {expected}\n\nand has {found}");
     }
     Ok(())
 }

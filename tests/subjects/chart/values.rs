@@ -106,8 +106,8 @@ fn gitops() -> Result<()> {
 }
 
 fn store() -> Result<()> {
-    let logins =
-        "--set=injection.enabled=true,injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a";
+    let logins = "--set=injection.enabled=true,injection.apiVersion=v1,serviceAccountLogin.enabled=true,\
+         serviceAccountLogin.method=kubernetes,vault.addr=https://a";
 
     for (store, policies) in [("teams/kv-2.0/", 2), ("system", 2), ("", 0), ("null", 0)] {
         let objects = objects(&[logins, &format!("--set=installation.store={store}")])?;

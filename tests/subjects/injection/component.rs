@@ -153,7 +153,8 @@ async fn with_role(bed: &Testbed) -> Result<()> {
     let labelled: Value = serde_json::from_str(&labelled.to_string().replace(LABEL, "pod.boostport.com/vault-role"))?;
     let built = build(bed, "a", std::slice::from_ref(&labelled)).await?.remove(0);
 
-    let values = "--set=serviceAccountLogin.enabled=true,vault.addr=https://vault";
+    let values =
+        "--set=serviceAccountLogin.enabled=true,serviceAccountLogin.method=kubernetes,vault.addr=https://vault";
     let release = Release::install(bed, "component-role", &[values]).await?;
     let compared = async {
         let (mut expected, found) = (admitted(&release, &labelled).await?, admitted(&release, &built).await?);

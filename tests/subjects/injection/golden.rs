@@ -20,7 +20,7 @@ use crate::helpers::{LIMIT, UPDATE};
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
 const VALUES: &str = "--set=injection.image.tag=golden,calls.enabled=true,restarts.enabled=true,\
                       vault.addr=https://vault.example,serviceAccountLogin.enabled=true,\
-                      serviceAccountLogin.rolesHaveAudience=true";
+                      serviceAccountLogin.method=kubernetes,serviceAccountLogin.rolesHaveAudience=true";
 /// The only namespace that a pod may name. All other pods are created in a watched one.
 const UNWATCHED: &str = "unwatched";
 const NEEDS_1_36: &str = "on-change-restart-containers.yaml";

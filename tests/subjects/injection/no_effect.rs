@@ -26,7 +26,8 @@ const OUTSIDE: &str = "outside of its pod template";
 const NO_PREFIX: &str = "without its prefix";
 const OWN_CONTAINER: &str = "has its own init container";
 
-const NO_CONTROLLER: [&str; 2] = ["--values=values/no-controller.yaml", "--set=vault.addr=https://vault:8200"];
+const NO_CONTROLLER: [&str; 2] =
+    ["--values=values/no-controller.yaml", "--set=vault.addr=https://vault:8200,serviceAccountLogin.method=kubernetes"];
 
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
     with_release(bed, "effect", &["--set=restarts.enabled=true"], async |release| {

@@ -127,6 +127,7 @@ pub(super) fn removed_defaults() -> Result<()> {
 
 pub(super) fn key_exchange() -> Result<()> {
     const EVERYTHING: &str = "--set=injection.apiVersion=v1,serviceAccountLogin.enabled=true,vault.addr=https://a,\
+                              serviceAccountLogin.method=kubernetes,\
                               watcher.enabled=true,watcher.namespaces=a,watcher.vault.mount=a";
 
     let with_variable = |value: &str| -> Result<Vec<Value>> {
@@ -153,15 +154,18 @@ pub(super) fn refused_values() -> Result<()> {
         ("controller.enabled=false".to_owned(), "leaves nothing to install"),
         (LOGIN.to_owned(), "vault.addr is missing"),
         (
-            format!("{LOGIN},vault.addr=https://a,controller.enabled=false,restarts.enabled=true"),
+            format!(
+                "{LOGIN},vault.addr=https://a,serviceAccountLogin.method=jwt,\
+                 controller.enabled=false,restarts.enabled=true"
+            ),
             "restarts.enabled needs the controller",
         ),
+        (format!("{LOGIN},vault.addr=https://a"), "serviceAccountLogin.method is missing"),
         (
-            format!("{LOGIN},vault.addr=https://a,serviceAccountLogin.mount=own"),
-            "serviceAccountLogin.method is missing",
-        ),
-        (
-            format!("{LOGIN},vault.addr=https://a,injection.env[0].name=VAULT_AUTH_MOUNT,injection.env[0].value=a"),
+            format!(
+                "{LOGIN},vault.addr=https://a,serviceAccountLogin.mount=jwt,\
+                 injection.env[0].name=VAULT_AUTH_MOUNT,injection.env[0].value=a"
+            ),
             "method is missing",
         ),
         (

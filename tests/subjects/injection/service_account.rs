@@ -6,7 +6,8 @@ use testbed::{Testbed, poll_until};
 
 use super::{PREFIX, Release, container, init_variable, named, names, pod, with_env, with_release};
 
-const VALUES: &str = "--set=serviceAccountLogin.enabled=true,vault.addr=https://vault:8200,calls.enabled=true";
+const VALUES: &str = "--set=serviceAccountLogin.enabled=true,serviceAccountLogin.method=kubernetes,\
+                      vault.addr=https://vault:8200,calls.enabled=true";
 const RESTART: (&str, &str) = ("on-change", "restart");
 
 fn with_role(options: &[(&str, &str)], spec: Value) -> Value {

@@ -37,7 +37,8 @@ async fn there_and_back(release: &Release<'_>, tag: &str) -> Result<()> {
     create_pods(release, "before", tag).await?;
     let before = policies_for_pods(bed).await?;
 
-    done(bed, &["upgrade", NAME, ".", NAMESPACE, VALUES, BINDING]).await?;
+    done(bed, &["upgrade", NAME, ".", NAMESPACE, VALUES, BINDING, "--set=serviceAccountLogin.method=kubernetes"])
+        .await?;
     create_pods(release, "upgraded", env!("CARGO_PKG_VERSION")).await?;
     ensure_upgraded(&before, &policies_for_pods(bed).await?)?;
     update_pods(release, "upgraded").await?;

@@ -65,7 +65,7 @@ async fn from_operators(bed: &Testbed, shell: &Shell) -> Result<()> {
     remove_release(bed).await?;
     shell.one("rm values.yaml").await?;
     shell.all(&steps("README.md", "install")?).await?;
-    let login = r#"serviceAccountLogin={"enabled": true, "audience": "vault", "rolesHaveAudience": true}"#;
+    let login = r#"serviceAccountLogin={"enabled": true, "method": "kubernetes", "audience": "vault", "rolesHaveAudience": true}"#;
     shell.one(&format!("{UPGRADE} --wait --set restarts.enabled=true --set-json '{login}'")).await?;
     wait_for_policy(bed, r#""audience": "vault""#).await?;
 

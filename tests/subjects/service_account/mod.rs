@@ -169,7 +169,7 @@ async fn stock_agent(bed: &Testbed) -> Result<()> {
 const OWN_JWT_AUTH: &str = r#"vault auth enable -path=own-jwt jwt &&
     kubectl create clusterrolebinding own-jwt --clusterrole=system:service-account-issuer-discovery --group=system:unauthenticated &&
     vault write auth/own-jwt/config jwks_url="$API/openid/v1/jwks" jwks_ca_pem="$API_CA" &&
-    vault write auth/own-jwt/role/internal-app role_type=jwt user_claim=sub bound_audiences=only-vault"#;
+    vault write auth/own-jwt/role/internal-app role_type=jwt user_claim=sub bound_audiences=only-vault token_policies=internal-app"#;
 
 async fn errors(bed: &Testbed) -> Result<()> {
     with_existing_vault(bed, async |shell| {
@@ -181,7 +181,7 @@ async fn errors(bed: &Testbed) -> Result<()> {
             wait_for_policy(bed, text).await
         };
         // Otherwise each refusal without a cause is tried again for half a minute.
-        set("injection.env[0].name=TIMEOUT,injection.env[0].value=8s", "8s").await?;
+        set("injection.env[0].name=TIMEOUT,injection.env[0].value=8s", "\"8s\"").await?;
         works().await?;
         expect(bed, "default", &pod("other", "internal-app", PASSWORD), "`vault list auth/kubernetes/role`").await?;
         expect(bed, "default", &pod("internal-app", "default", PASSWORD), "account_names=OTHERS,default").await?;
@@ -217,6 +217,8 @@ async fn errors(bed: &Testbed) -> Result<()> {
         shell.one(OWN_JWT_AUTH).await?;
         set("serviceAccountLogin.mount=own-jwt,serviceAccountLogin.method=kubernetes", "own-jwt").await?;
         fails("serviceAccountLogin.method to jwt").await?;
+        set("serviceAccountLogin.method=jwt,injection.env[0].name=TIMEOUT,injection.env[0].value=9s", "\"9s\"").await?;
+        works().await?;
         shell.one("kubectl delete clusterrolebinding own-jwt").await?;
 
         set("serviceAccountLogin.mount=misspelt,serviceAccountLogin.method=kubernetes", "misspelt").await?;
