@@ -2,7 +2,9 @@
 
 use std::cell::RefCell;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, HeaderValue, StatusCode};
+use serde_json::Value;
 
 const INDEX: &str = "x-vault-index";
 
@@ -17,7 +19,11 @@ impl LastWrite {
 
     pub(super) fn note(&self, status: StatusCode, response: &HeaderMap) {
         let mut headers = self.0.borrow_mut();
-        if let Some(index) = response.get(INDEX) {
+
+        // Requests run at the same time, so the last response may have an older index.
+        if let Some(index) = response.get(INDEX)
+            && position(index) >= headers.get(INDEX).and_then(position)
+        {
             headers.insert(INDEX, index.clone());
         }
 
@@ -29,9 +35,34 @@ impl LastWrite {
     }
 }
 
+/// Sorts OpenBao's indexes. With PostgreSQL, one has two hexadecimal numbers around a slash. With Raft it is a decimal
+/// number, which keeps its order if it is read the same way.
+fn position(index: &HeaderValue) -> Option<Vec<u64>> {
+    let decoded: Value = serde_json::from_slice(&BASE64_STANDARD.decode(index).ok()?).ok()?;
+
+    decoded["value"].as_str()?.split('/').map(|number| u64::from_str_radix(number, 16).ok()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn late_response_does_not_lower_the_index() {
+        let response = |value: &str| {
+            let index = BASE64_STANDARD.encode(format!(r#"{{"cluster":"a","value":"{value}"}}"#));
+            HeaderMap::from_iter([(INDEX.parse().unwrap(), index.parse().unwrap())])
+        };
+
+        for [first, highest, late] in [["98", "100", "99"], ["0/FE", "1/A", "0/FF"]] {
+            let last_write = LastWrite::default();
+            for value in [first, highest, late] {
+                last_write.note(StatusCode::OK, &response(value));
+            }
+
+            assert_eq!(last_write.headers(), response(highest));
+        }
+    }
 
     #[test]
     fn standby_that_lags_is_asked_to_forward() {

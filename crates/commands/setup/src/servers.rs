@@ -16,8 +16,9 @@ use crate::failure::{Failure, Result};
 /// Enough to hide the time to a distant Vault, and few beside the requests of the pods.
 pub(crate) const REQUESTS_AT_ONCE: usize = 32;
 
-/// A broken connection, or an election among Vault's nodes, must not end a long run.
-const RETRY_WAITS: [Duration; 3] = [Duration::from_millis(50), Duration::from_millis(500), Duration::from_secs(2)];
+/// A broken connection, an election among Vault's nodes, or a standby that lags must not end a long run.
+pub(crate) const RETRY_WAITS: [Duration; 3] =
+    [Duration::from_millis(50), Duration::from_millis(500), Duration::from_secs(2)];
 
 /// The refusals of RBAC and of admission policies are shorter.
 const MESSAGE_CHARS_MAX: usize = 1_000;
@@ -89,7 +90,7 @@ impl Servers {
         let waits = if path.ends_with("/root/generate/internal") { &[][..] } else { &RETRY_WAITS };
 
         let _permit = self.vault_permits.acquire().await;
-        let response = repeat(waits, async || self.vault.request(method.clone(), &url, body).await).await;
+        let response = repeat(waits, async || self.vault.request(method.clone(), &url, body).await, is_temporary).await;
         let response = response.map_err(|error| {
             Failure::unknown(format!(
                 "Vault at {} does not answer: {error}. Check VAULT_ADDR and VAULT_CACERT.",
@@ -114,7 +115,8 @@ impl Servers {
 
     pub(crate) async fn ask_cluster(&self, method: Method, path: &str, body: &Value) -> Result<Answer> {
         let cluster = self.cluster.as_ref().map_err(Failure::clone)?;
-        let response = repeat(&RETRY_WAITS, async || cluster.request(method.clone(), path, body).await).await;
+        let send = async || cluster.request(method.clone(), path, body).await;
+        let response = repeat(&RETRY_WAITS, send, is_temporary).await;
         let response = response.map_err(|error| {
             Failure::unknown(format!("the cluster at {} does not answer: {error}. Check your kubeconfig.", self.host))
         })?;
@@ -133,7 +135,10 @@ impl Servers {
 
     /// Returns the response to a request that must succeed.
     pub(crate) async fn in_vault(&self, method: Method, path: &str, body: &Value) -> Result<Document> {
-        match self.ask_vault(method, path, body).await? {
+        // A standby may not have a new mount or role yet.
+        let ask = async || self.ask_vault(method.clone(), path, body).await;
+
+        match repeat(&RETRY_WAITS, ask, |answer| matches!(answer, Ok(Answer::Absent))).await? {
             Answer::Found(document) => Ok(document),
             Answer::Absent => Err(Failure::refused(format!("Vault has nothing at {path}."))),
             Answer::Denied(cause) | Answer::Rejected(cause) => {
@@ -143,19 +148,22 @@ impl Servers {
     }
 }
 
-async fn repeat(
-    waits: &[Duration],
-    send: impl AsyncFn() -> std::result::Result<Response, RequestError>,
-) -> std::result::Result<Response, RequestError> {
+pub(crate) async fn repeat<T>(waits: &[Duration], attempt: impl AsyncFn() -> T, needs_another: fn(&T) -> bool) -> T {
     for wait in waits {
-        match send().await {
-            // A standby node answers 412 until it has a recent write.
-            Err(RequestError::Connection(_)) | Ok(Response { status: 412 | 500 | 502..=504, .. }) => {}
-            result => return result,
+        let result = attempt().await;
+        if !needs_another(&result) {
+            return result;
         }
+
         tokio::time::sleep(*wait).await;
     }
-    send().await
+
+    attempt().await
+}
+
+/// A standby node answers 412 until it has a recent write.
+fn is_temporary(response: &std::result::Result<Response, RequestError>) -> bool {
+    matches!(response, Err(RequestError::Connection(_)) | Ok(Response { status: 412 | 500 | 502..=504, .. }))
 }
 
 fn one_line(text: &str) -> String {

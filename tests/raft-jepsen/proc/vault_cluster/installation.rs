@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use support::postgres::Postgres;
 use support::programs;
 use support::shell::Shell;
-use testbed::{ROOT_TOKEN, Testbed, VaultApi, VaultCluster, poll_until};
+use testbed::{ROOT_TOKEN, Testbed, VaultApi, VaultCluster};
 
 pub(super) const NAMESPACE: &str = "shop";
 
@@ -20,8 +20,6 @@ pub(super) const LOGINS: [(&str, &str); 2] = [("approle", "shop.web"), ("role", 
 /// Tokens and leases have this TTL, in seconds. The longest outage, after the active node freezes, is below half of it.
 const TTL: u64 = 120;
 const MAX_TTL: u64 = 86_400;
-
-const REPLICATION_LIMIT: Duration = Duration::from_secs(30);
 
 /// A kubelet takes a minute, which the case `sidecars` has too.
 const VOLUME_REFRESH: Duration = Duration::from_secs(2);
@@ -70,16 +68,6 @@ impl Installation {
         let shell = Shell::for_cluster(&bed, &vault)?;
         if let Some(namespace) = options.vault_namespace {
             shell.one(&format!("vault namespace create {namespace} && VAULT_NAMESPACE={namespace}")).await?;
-
-            // A standby answers reads itself, and the client cannot know of this write.
-            for standby in vault.standbys().await? {
-                let api = VaultApi::new(standby.api.address(), ROOT_TOKEN, Some(&vault.ca()))?;
-                let api = api.in_namespace(Some(namespace));
-                let paths = json!({"paths": ["sys/auth"]});
-                let answers = async || Ok(api.write("sys/capabilities-self", &paths).await.ok());
-
-                poll_until("the namespace on a standby", REPLICATION_LIMIT, answers).await?;
-            }
         }
 
         let pods = Api::namespaced(bed.client(), NAMESPACE);

@@ -12,7 +12,7 @@ use super::{SAMPLE_SECRET, in_cluster};
 use crate::failure::{Failure, Result, refuse};
 use crate::observed::{ENTITY_LOOKUP, strings};
 use crate::plan::{Action, Content, Plan};
-use crate::servers::{Answer, REQUESTS_AT_ONCE, Servers};
+use crate::servers::{Answer, REQUESTS_AT_ONCE, RETRY_WAITS, Servers, repeat};
 use crate::{objects, proofs};
 
 const CAPABILITIES: &str = "sys/capabilities-self";
@@ -77,7 +77,10 @@ fn needs_in_vault(action: &Action) -> Vec<(String, &'static [&'static str])> {
 
 async fn check_vault(needs: &Needs, servers: &Servers) -> Result<()> {
     let needs: Vec<_> = needs.iter().collect();
-    let answers = stream::iter(needs.chunks(PATHS_PER_REQUEST)).map(|needs| missing_rules(needs, servers));
+
+    // A standby may not have a new token or namespace yet.
+    let ask = |needs| repeat(&RETRY_WAITS, async move || missing_rules(needs, servers).await, Result::is_err);
+    let answers = stream::iter(needs.chunks(PATHS_PER_REQUEST)).map(ask);
     let mut missing: Vec<String> = answers.buffered(REQUESTS_AT_ONCE).try_concat().await?;
 
     if missing.len() > PRINTED_RULES_MAX {
@@ -126,8 +129,7 @@ async fn missing_rules(needs: &[(&String, &BTreeSet<&str>)], servers: &Servers) 
     }
 
     Err(Failure::unknown(format!(
-        "Vault does not say what this token may do. A standby may still lack a new token or namespace: then run the \
-         command again. Otherwise the token needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
+        "Vault does not say what this token may do. It needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
     )))
 }
 
