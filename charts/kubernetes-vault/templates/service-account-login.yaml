@@ -27,7 +27,7 @@
 {{- end -}}
 {{- $isKubernetesAuth := eq ($values.method | default "") "kubernetes" -}}
 {{- if and $isOurs $isKubernetesAuth -}}
-{{- fail (printf "serviceAccountLogin.method is kubernetes, but the audience %s belongs to JWT auth: delete that value" $values.audience) -}}
+{{- fail (printf "serviceAccountLogin.method is kubernetes, but the audience %s belongs to JWT auth: delete serviceAccountLogin.method" $values.audience) -}}
 {{- end -}}
 {{- if $isKubernetesAuth }}{{ $_ := set $variables "VAULT_AUTH_METHOD" "kubernetes" }}{{ end -}}
 {{- range $name, $value := $variables }}{{ if $value }}{{ $env = append $env (dict "name" $name "value" $value) }}{{ end }}{{ end -}}

@@ -18,7 +18,7 @@ use super::report::sender::ReportSender;
 use super::report::summary_log::SummaryLog;
 use super::report::warnings::ValueWarnings;
 use super::secrets::container_starts::ContainerStarts;
-use super::secrets::driver::{Finished, SecretDriver};
+use super::secrets::driver::{Finished, SecretDriver, VersionChange};
 use super::secrets::edits::Edits;
 use super::secrets::refresh::Refresh;
 use super::secrets::schedule::{Outcome, SecretAction, SecretEvent, SecretNotice};
@@ -166,8 +166,8 @@ impl Driver {
                 return Ok(Event::Refresh);
             }
 
-            if let Some(at) = self.refresh.repeat_at.take_if(|at| *at <= now.boot) {
-                return Ok(Event::ReadAgain(at));
+            if let Some(source) = self.refresh.take_repeat(now.boot) {
+                return Ok(Event::Secret(SecretEvent::MayBeStale(source)));
             }
 
             let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
@@ -197,11 +197,15 @@ impl Driver {
     }
 
     fn on_finished(&mut self, finished: Finished) -> Event {
-        if finished.is_rolled_back {
+        if finished.version_change == VersionChange::Older {
             self.warnings.on_rollback(self.last_step);
         }
 
         if let SecretEvent::Read(source, outcome) = finished.event {
+            if finished.version_change == VersionChange::Newer {
+                self.refresh.on_new_version(source);
+            }
+
             if let Outcome::Delivered(_) = outcome {
                 self.container_starts.on_written(source);
                 self.warnings.check_certificates(source, finished.expired_certificates, self.last_step);

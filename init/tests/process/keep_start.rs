@@ -8,6 +8,7 @@ use crate::support::identity::variable;
 use crate::support::secrets::SecretVolumes;
 
 const SECRET: &str = "kv/data/a";
+const OTHER: &str = "kv/data/b";
 const FILES: (&str, &str) = ("SECRET_FILES", "a=kv/a#k");
 const READ_OFTEN: (&str, &str) = ("SECRET_REFRESH_INTERVAL", "1s");
 
@@ -22,12 +23,12 @@ sandboxed_test!(start_costs_three_requests_and_a_refresh_one, async {
 });
 
 sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
-    // The standby has the change of the other secret in time.
+    // The first read of the other secret reaches a node that has its change. A second one would reach the standby.
     let vault = FakeVault::start(|path, earlier| {
         let version = match (path, earlier) {
-            (_, 0) | (SECRET, 1) => 1,
-            (SECRET, _) => 3,
-            _ => 2,
+            (SECRET, 2..) => 3,
+            (OTHER, 1) => 2,
+            _ => 1,
         };
         let metadata = format!(r#"{{"version":{version},"created_time":"2026-01-0{version}T00:00:00.5Z"}}"#);
         let body = format!(r#"{{"data":{{"data":{{"k":"CANARY-{version}"}},"metadata":{metadata}}}}}"#);
@@ -42,7 +43,8 @@ sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
 
     let mut keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
     keep.wait_for_log("to version 3").await;
-    assert_eq!(vault.tokens_at(SECRET).len(), 3);
+    keep.stop().await;
+    assert_eq!([SECRET, OTHER].map(|path| vault.tokens_at(path).len()), [3, 2]);
 });
 
 sandboxed_test!(lower_and_older_version_is_written_and_reported, async {

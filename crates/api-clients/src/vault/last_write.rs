@@ -27,9 +27,9 @@ impl LastWrite {
             headers.insert(INDEX, index.clone());
         }
 
-        // A standby of OpenBao asks for a pause of a second each time. Vault Enterprise answers 412 instead, and forwards
-        // only with a setting.
-        if status == StatusCode::TOO_MANY_REQUESTS && headers.contains_key(INDEX) {
+        // A standby of OpenBao asks for a pause of a second each time. Vault Enterprise answers 412 instead, and refuses
+        // this header by default.
+        if status == StatusCode::TOO_MANY_REQUESTS && headers.get(INDEX).and_then(position).is_some() {
             headers.insert("x-vault-inconsistent", HeaderValue::from_static("forward-active-node"));
         }
     }
@@ -47,13 +47,25 @@ fn position(index: &HeaderValue) -> Option<Vec<u64>> {
 mod tests {
     use super::*;
 
+    fn response(value: &str) -> HeaderMap {
+        let index = BASE64_STANDARD.encode(format!(r#"{{"cluster":"a","value":"{value}"}}"#));
+
+        HeaderMap::from_iter([(INDEX.parse().unwrap(), index.parse().unwrap())])
+    }
+
+    #[test]
+    fn quota_of_vault_enterprise_causes_no_forwarding() {
+        let last_write = LastWrite::default();
+        let index = HeaderMap::from_iter([(INDEX.parse().unwrap(), "djE6YToxOjI6ZmY=".parse().unwrap())]);
+
+        last_write.note(StatusCode::OK, &index);
+        last_write.note(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());
+
+        assert_eq!(last_write.headers(), index);
+    }
+
     #[test]
     fn late_response_does_not_lower_the_index() {
-        let response = |value: &str| {
-            let index = BASE64_STANDARD.encode(format!(r#"{{"cluster":"a","value":"{value}"}}"#));
-            HeaderMap::from_iter([(INDEX.parse().unwrap(), index.parse().unwrap())])
-        };
-
         for [first, highest, late] in [["98", "100", "99"], ["0/FE", "1/A", "0/FF"]] {
             let last_write = LastWrite::default();
             for value in [first, highest, late] {
@@ -70,7 +82,7 @@ mod tests {
         last_write.note(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());
         assert_eq!(last_write.headers().len(), 0);
 
-        last_write.note(StatusCode::OK, &HeaderMap::from_iter([(INDEX.parse().unwrap(), HeaderValue::from(1))]));
+        last_write.note(StatusCode::OK, &response("1"));
         assert_eq!(last_write.headers().len(), 1);
 
         last_write.note(StatusCode::TOO_MANY_REQUESTS, &HeaderMap::new());

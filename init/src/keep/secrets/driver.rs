@@ -28,11 +28,19 @@ use crate::secrets::tree::TOTAL_BYTES_MAX;
 use crate::secrets::write_files::Volumes;
 use crate::{log, variables};
 
+/// Compared with the last read of the source.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum VersionChange {
+    None,
+    Newer,
+    Older,
+}
+
 /// What a request has shown.
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
     pub(crate) observation: Option<Observation>,
-    pub(crate) is_rolled_back: bool,
+    pub(crate) version_change: VersionChange,
     pub(crate) expired_certificates: BTreeSet<String>,
     pub(crate) refused_value: Option<RefusedValue>,
 }
@@ -42,7 +50,7 @@ impl Finished {
         Self {
             event,
             observation: None,
-            is_rolled_back: false,
+            version_change: VersionChange::None,
             expired_certificates: BTreeSet::new(),
             refused_value: None,
         }
@@ -170,11 +178,12 @@ impl SecretDriver {
                 }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
-                let is_rolled_back = version.is_some_and(|version| self.record_version(source, version));
+                let version_change =
+                    version.map_or(VersionChange::None, |version| self.record_version(source, version));
                 Finished {
                     event,
                     observation,
-                    is_rolled_back,
+                    version_change,
                     expired_certificates,
                     refused_value: refused_value.map(|refused| *refused),
                 }
@@ -187,21 +196,21 @@ impl SecretDriver {
         }))
     }
 
-    /// Returns whether the version is older than that of the last read.
-    fn record_version(&mut self, source: SourceId, version: Version) -> bool {
+    fn record_version(&mut self, source: SourceId, version: Version) -> VersionChange {
         let source = &self.shared.plan.sources[source];
         let last = self.versions.insert(source.to_string(), version);
-        if last != Some(version) {
-            self.saved_revision = None;
+        if last == Some(version) {
+            return VersionChange::None;
         }
+        self.saved_revision = None;
 
-        let Some(last) = last.filter(|last| version::is_older(version, *last)) else { return false };
+        let Some(last) = last.filter(|last| version::is_older(version, *last)) else { return VersionChange::Newer };
         log::warning(&format!(
             "Vault has gone back from version {} of {source} to the older version {}, as after a restored snapshot. The pod \
              follows Vault. If that value is outdated, write the current one again: see docs/recovery.md.",
             last.number, version.number
         ));
-        true
+        VersionChange::Older
     }
 
     /// `holds_back`: new KV values must stay out of the files.

@@ -46,6 +46,8 @@ pub(crate) enum SecretEvent {
         source: SourceId,
         is_revoked: bool,
     },
+    /// A standby may have answered the last read without a change. It does not apply to a secret that expires.
+    MayBeStale(SourceId),
 }
 
 /// Each `Duration` is a time limit.
@@ -187,6 +189,11 @@ impl Schedule {
                     self.queue.activate_all();
                     self.sources[source].on_revoked(now);
                 }
+                return false;
+            }
+            SecretEvent::MayBeStale(id) => {
+                self.queue.activate(id);
+                self.sources[id].read_again(now, now);
                 return false;
             }
         };

@@ -39,6 +39,11 @@ impl Queue {
         }
     }
 
+    pub(super) fn activate(&mut self, source: SourceId) {
+        self.idle.retain(|(_, other)| *other != source);
+        self.active.insert(source);
+    }
+
     pub(super) fn activate_all(&mut self) {
         self.active.extend(std::mem::take(&mut self.idle).into_iter().map(|(_, source)| source));
     }
