@@ -20,7 +20,7 @@ pub(super) const CONNECTIONS_MAX: u32 = 8;
 /// No other connection starts after this time, so that Vault still has half of a request's time.
 const OTHER_NODE_WITHIN: Duration = Duration::from_secs(5);
 
-/// How often a request is repeated after a 412, with which a node says that it lags behind an earlier write. As in
+/// How often a request is repeated after a node has said that it lags behind an earlier write. As in
 /// HashiCorp's client.
 pub(super) const LAG_TRIES: u32 = 2;
 
@@ -67,7 +67,7 @@ impl Retries {
     /// The wait before the next try, or `None` if the caller gets this result.
     pub(super) fn wait_after(&mut self, result: &Result<Response, Failure>) -> Option<Duration> {
         match result {
-            Ok(response) if response.status == 412 => {
+            Ok(response) if response.says_lagging() => {
                 self.lagging_nodes += 1;
                 (self.lagging_nodes <= LAG_TRIES).then(|| LAG_WAIT.wait(self.lagging_nodes, rand::random()))
             }

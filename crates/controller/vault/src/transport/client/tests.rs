@@ -94,6 +94,18 @@ async fn status_412_is_retried() {
 }
 
 #[tokio::test]
+async fn lag_of_openbao_is_retried() {
+    let asked = std::sync::atomic::AtomicUsize::new(0);
+    let fake = FakeVault::start(move |_| match asked.fetch_add(1, std::sync::atomic::Ordering::Relaxed) {
+        0 => Reply::new(429, r#"{"errors":[]}"#),
+        _ => Reply::new(200, "{}"),
+    })
+    .await;
+
+    mk_client(&fake.url).send(&mk_lookup()).await.unwrap();
+}
+
+#[tokio::test]
 async fn http_request_to_a_tls_port_is_explained() {
     let words = "Client sent an HTTP request to an HTTPS server.\n";
     let problem = error_of(Reply::new(400, words)).await.problem();
