@@ -52,6 +52,13 @@ pub fn is_temporary(error: &str) -> bool {
     error.contains(KV_UPGRADE) || LOST_LEADERSHIP.iter().any(|words| error.contains(words))
 }
 
+/// Whether the node lacks the write that a request has named. Vault answers 412. OpenBao answers 429 with an empty list of
+/// errors, while its quotas give a message.
+#[must_use]
+pub fn is_lagging(status: u16, has_empty_errors: bool) -> bool {
+    status == 412 || status == 429 && has_empty_errors
+}
+
 /// The error of a sealed node, also in OpenBao.
 pub const SEALED: &str = "Vault is sealed";
 

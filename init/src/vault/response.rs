@@ -52,6 +52,8 @@ pub(crate) enum VaultError {
         retry_after: Option<u64>,
         words: Option<String>,
     },
+    /// A standby has not replicated the login yet.
+    Lagging,
     /// Vault refused the request.
     Refused {
         status: u16,
@@ -73,6 +75,7 @@ impl VaultError {
             Self::Unavailable { status, words: Some(words), .. } | Self::Refused { status, words } => {
                 format!("Vault answered {status}: {words}")
             }
+            Self::Lagging => "a standby node of Vault has not replicated the last write yet".to_owned(),
             Self::MfaRequired => words::MFA.to_owned(),
         }
     }
@@ -83,7 +86,7 @@ impl VaultError {
             Self::Untrusted(why) | Self::Permanent(why) => why.remedy,
             Self::Redirected(_) => Some(STANDBY_REMEDY),
             Self::Unavailable { words: None, .. } | Self::NotFromVault { .. } => Some(PROXY_REMEDY),
-            Self::Unavailable { .. } => Some("Check Vault. This pod is not the cause."),
+            Self::Unavailable { .. } | Self::Lagging => Some("Check Vault. This pod is not the cause."),
             Self::Refused { .. } | Self::MfaRequired => None,
         }
     }
@@ -126,6 +129,10 @@ struct Errors {
 pub(super) fn classify(reply: &Reply, own: &Endpoint, handshake_hint: &'static str, secrets: &[&str]) -> CallError {
     let status = reply.status.as_u16();
     let errors = serde_json::from_slice::<Errors>(&reply.body).ok();
+    if words::is_lagging(status, errors.as_ref().is_some_and(|list| list.errors.is_empty())) {
+        return CallError { error: VaultError::Lagging, lost: false };
+    }
+
     let is_temporary = errors.iter().flat_map(|list| &list.errors).any(|error| words::is_temporary(error));
     let words = errors.map(|errors| one_line(&errors.errors, secrets));
 
@@ -135,13 +142,12 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, handshake_hint: &'static s
         .and_then(|value| value.to_str().ok()?.trim().parse().ok())
         .map(|secs: u64| secs.min(RETRY_AFTER_SECS_MAX));
 
-    let cannot = is_temporary || reply.status.is_server_error() || matches!(status, 408 | 412 | 429 | 472..=474);
+    let cannot = is_temporary || reply.status.is_server_error() || matches!(status, 408 | 429 | 472..=474);
     let error = match words {
         // Vault answers 500 if the secret_id belongs to another role.
         Some(words) if words.contains("invalid secret id") || words.contains("invalid secret_id") => {
             VaultError::Refused { status, words }
         }
-        // 412: a standby has not replicated the token yet.
         words if cannot => VaultError::Unavailable { status, retry_after, words },
         Some(words) => VaultError::Refused { status, words },
         // A server that expects TLS answers plain HTTP with its own error.
@@ -155,7 +161,7 @@ pub(super) fn classify(reply: &Reply, own: &Endpoint, handshake_hint: &'static s
     let lost = match error {
         // A proxy also answers 503 if its connection breaks, and a standby if the active node has not answered.
         VaultError::Unavailable { status: 503, .. } => !error.contains(&[words::SEALED]),
-        VaultError::Unavailable { .. } => !matches!(status, 412 | 429),
+        VaultError::Unavailable { .. } => status != 429,
         _ => false,
     };
     CallError { error, lost }

@@ -89,6 +89,7 @@ impl Retries {
             VaultError::Unreachable(_)
             | VaultError::Timeout(_)
             | VaultError::Redirected(_)
+            | VaultError::Lagging
             | VaultError::Unavailable { .. } => back_off(&mut self.failures, WAIT_MIN, self.wait_max),
         };
 

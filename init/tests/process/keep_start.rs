@@ -47,6 +47,26 @@ sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
     assert_eq!([SECRET, OTHER].map(|path| vault.tokens_at(path).len()), [3, 2]);
 });
 
+sandboxed_test!(new_value_without_a_version_is_not_read_again, async {
+    // Only the second read of `b` reaches a node that has its change. `a` shows that the repeated reads have happened.
+    let vault = FakeVault::start(|path, earlier| match (path, earlier) {
+        ("old/a", 2..) | ("old/b", 1) => Answer::Json(200, r#"{"data":{"k":"CANARY-new"}}"#.to_owned()),
+        ("old/a" | "old/b", _) => Answer::Json(200, r#"{"data":{"k":"CANARY-old"}}"#.to_owned()),
+        _ => logs_in(path),
+    })
+    .await;
+
+    let pod = Pod::new(&vault);
+    let volumes = SecretVolumes::new();
+    let env = volumes.variables(&[("SECRET_FILES", "a=old/a#k\nb=old/b#k")]);
+    std::fs::write(std::path::Path::new(&pod.token_path).with_file_name("refresh"), "1").unwrap();
+
+    let mut keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
+    keep.wait_for_log("Updated the files of old/a").await;
+    keep.stop().await;
+    assert_eq!(["v1/old/a", "v1/old/b"].map(|path| vault.tokens_at(path).len()), [3, 2]);
+});
+
 sandboxed_test!(lower_and_older_version_is_written_and_reported, async {
     let controller = FakeController::start().await;
     let vault = FakeVault::start(|path, earlier| {

@@ -28,7 +28,7 @@ use crate::secrets::tree::TOTAL_BYTES_MAX;
 use crate::secrets::write_files::Volumes;
 use crate::{log, variables};
 
-/// Compared with the last read of the source.
+/// Compared with the last read of the source. If it has no versions, other values count as newer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum VersionChange {
     None,
@@ -165,6 +165,7 @@ impl SecretDriver {
                 status_path,
                 is_written,
                 is_unchanged,
+                has_new_values,
                 observation,
                 expired_certificates,
                 refused_value,
@@ -178,8 +179,11 @@ impl SecretDriver {
                 }
                 let outcome = if is_written { Outcome::Delivered } else { Outcome::Unwritable };
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
-                let version_change =
-                    version.map_or(VersionChange::None, |version| self.record_version(source, version));
+                let version_change = match version {
+                    Some(version) => self.record_version(source, version),
+                    None if has_new_values => VersionChange::Newer,
+                    None => VersionChange::None,
+                };
                 Finished {
                     event,
                     observation,

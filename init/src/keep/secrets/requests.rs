@@ -53,6 +53,8 @@ pub(super) enum Completed {
         status_path: Option<String>,
         is_written: bool,
         is_unchanged: bool,
+        /// The files had other values, whether or not the new ones are held back.
+        has_new_values: bool,
         observation: Option<Observation>,
         expired_certificates: BTreeSet<String>,
         refused_value: Option<Box<RefusedValue>>,
@@ -93,9 +95,11 @@ impl Shared {
         let is_unchanged = unchanged.is_some();
 
         let written = match unchanged {
-            Some(unchanged) => Ok(self.record_unchanged(id, unchanged, origin, expires, needs_restart)),
-            None if needs_restart => self.observe_and_write(id, &values, origin, expires, may_hold_back).map(Some),
-            None => self.write(id, &values, origin).map(|()| None),
+            Some(unchanged) => Ok((false, self.record_unchanged(id, unchanged, origin, expires, needs_restart))),
+            None if needs_restart => self
+                .observe_and_write(id, &values, origin, expires, may_hold_back)
+                .map(|seen| (seen.comparison.new != seen.comparison.current, Some(seen))),
+            None => self.write(id, &values, origin).map(|has_updated| (has_updated, None)),
         };
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
@@ -114,7 +118,8 @@ impl Shared {
             status_path: values.status_path,
             is_written: written.is_ok(),
             is_unchanged,
-            observation: written.ok().flatten(),
+            has_new_values: matches!(written, Ok((true, _))),
+            observation: written.ok().and_then(|(_, observation)| observation),
         })
     }
 
@@ -171,9 +176,11 @@ impl Shared {
         Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
     }
 
-    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<(), ExitError> {
+    /// Returns whether a file has changed.
+    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<bool, ExitError> {
         self.histories.note_reads(&self.volumes);
-        if self.volumes.update(&[(id, values)])? {
+        let has_updated = self.volumes.update(&[(id, values)])?;
+        if has_updated {
             let version = values.version.map_or_default(|version| format!(" to version {}", version.number));
             log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
@@ -181,7 +188,7 @@ impl Shared {
         self.round.start_with(id);
         self.histories.record(id, origin, self.volumes.digests_of(id)?);
 
-        Ok(())
+        Ok(has_updated)
     }
 
     pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

@@ -81,7 +81,7 @@ pub(super) fn of_error(login: &ServiceAccount, claims: &Claims, error: VaultErro
             error,
         ),
         VaultError::Permanent(_) => LoginError::Failed(failure(error.remedy().unwrap_or_default())),
-        VaultError::Unavailable { .. } | VaultError::Redirected(_) | VaultError::NotFromVault { .. } => {
+        VaultError::Unavailable { .. } | VaultError::Lagging | VaultError::Redirected(_) | VaultError::NotFromVault { .. } => {
             LoginError::Unavailable(failure(error.remedy().unwrap_or_default()).into(), error)
         }
         VaultError::Unreachable(_) | VaultError::Timeout(_) => {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::{Value, json};
@@ -13,6 +13,9 @@ use support::shell::Shell;
 use testbed::{ROOT_TOKEN, Testbed, VaultApi, VaultCluster};
 
 pub(super) const NAMESPACE: &str = "shop";
+
+/// Its namespace, its StatefulSet and its container.
+const CONTROLLER: &str = "kubernetes-vault";
 
 /// The label of each login, without its prefix, and its role.
 pub(super) const LOGINS: [(&str, &str); 2] = [("approle", "shop.web"), ("role", "applications")];
@@ -74,8 +77,14 @@ impl Installation {
         let installation = Self { bed, vault, vault_namespace: options.vault_namespace, postgres, shell, pods };
         installation.shell.one(INSTALL).await?;
         installation.set_up_vault().await?;
-        installation.shell.one(WAIT_FOR_CONTROLLER).await?;
+        installation.shell.one(WAIT_FOR_CONTROLLER).await.with_context(|| installation.controller_logs())?;
         Ok(installation)
+    }
+
+    fn controller_logs(&self) -> String {
+        let log = |replica| self.bed.logs(CONTROLLER, &format!("{CONTROLLER}-{replica}"), CONTROLLER);
+
+        (0..3).filter_map(|replica| log(replica).ok()).collect()
     }
 
     async fn set_up_vault(&self) -> Result<()> {

@@ -79,7 +79,16 @@ async fn check_vault(needs: &Needs, servers: &Servers) -> Result<()> {
     let needs: Vec<_> = needs.iter().collect();
 
     // A standby may not have a new token or namespace yet.
-    let ask = |needs| repeat(&RETRY_WAITS, async move || missing_rules(needs, servers).await, Result::is_err);
+    let ask = async |needs| {
+        let rules =
+            repeat(&RETRY_WAITS, async || missing_rules(needs, servers).await, |rules| matches!(rules, Ok(None)));
+
+        rules.await?.ok_or_else(|| {
+            Failure::unknown(format!(
+                "Vault does not say what this token may do. It needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
+            ))
+        })
+    };
     let answers = stream::iter(needs.chunks(PATHS_PER_REQUEST)).map(ask);
     let mut missing: Vec<String> = answers.buffered(REQUESTS_AT_ONCE).try_concat().await?;
 
@@ -96,7 +105,8 @@ async fn check_vault(needs: &Needs, servers: &Servers) -> Result<()> {
     Ok(())
 }
 
-async fn missing_rules(needs: &[(&String, &BTreeSet<&str>)], servers: &Servers) -> Result<Vec<String>> {
+/// `None`: Vault does not say what the token may do.
+async fn missing_rules(needs: &[(&String, &BTreeSet<&str>)], servers: &Servers) -> Result<Option<Vec<String>>> {
     // Vault reads these paths in the token's own namespace, which may be above that of the installation.
     let namespace = servers.vault.namespace().trim_matches('/');
     let starts = namespace.rmatch_indices('/').map(|(at, _)| at + 1).chain([0]).filter(|_| !namespace.is_empty());
@@ -123,14 +133,12 @@ async fn missing_rules(needs: &[(&String, &BTreeSet<&str>)], servers: &Servers) 
         let lacking =
             needs.iter().map(|(path, wanted)| (path, Vec::from_iter(wanted.iter().filter(|one| !has(path, one)))));
         let lacking = lacking.filter(|(_, capabilities)| !capabilities.is_empty());
-        return Ok(lacking
-            .map(|(path, capabilities)| format!("path \"{path}\" {{ capabilities = {capabilities:?} }}"))
-            .collect());
+        let rules =
+            lacking.map(|(path, capabilities)| format!("path \"{path}\" {{ capabilities = {capabilities:?} }}"));
+        return Ok(Some(rules.collect()));
     }
 
-    Err(Failure::unknown(format!(
-        "Vault does not say what this token may do. It needs this rule: path \"{CAPABILITIES}\" {{ capabilities = [\"update\"] }}"
-    )))
+    Ok(None)
 }
 
 async fn try_in_cluster(action: &Action, servers: &Servers) -> Result<()> {

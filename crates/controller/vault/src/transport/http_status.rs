@@ -16,7 +16,7 @@ pub(crate) fn classify(response: &Response) -> VaultError {
         (403, Some(message)) => VaultError::Forbidden(message.as_str().into()),
         // Only sys/health answers 429 for "standby", and its body says so.
         (429, _) if response.says_standby() => VaultError::Standby,
-        (429, _) => VaultError::RateLimited { retry_after, words },
+        (429, _) if !response.says_lagging() => VaultError::RateLimited { retry_after, words },
         (472 | 473, _) => VaultError::Standby,
         (503, Some(message)) if message.to_ascii_lowercase().contains("sealed") => VaultError::Sealed,
         // The CIDRs of a binding are outside of the AppRole's. Vault means the request, not itself.

@@ -69,10 +69,8 @@ impl Response {
         Some(line.chars().take(MAX_WORDS).collect())
     }
 
-    /// Whether the node lacks the write that the request has named. Vault answers 412. OpenBao answers 429 with an empty
-    /// list of errors, while its quotas give a message.
     pub(crate) fn says_lagging(&self) -> bool {
-        self.status == 412 || self.status == 429 && self.errors().is_some_and(|errors| errors.is_empty())
+        wire::words::is_lagging(self.status, self.errors().is_some_and(|errors| errors.is_empty()))
     }
 
     /// Whether the body is what `sys/health` returns on a standby.
