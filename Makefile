@@ -79,14 +79,16 @@ lint: ## format, clippy, licences and bans, scripts, workflows, and the manual's
 	@scripts/cargo clippy --workspace --all-targets -- -D warnings
 
 .PHONY: fmt
-fmt: ## formats the code
+fmt: ## formats the code and the pages
 	@cargo fmt --all
+	@scripts/format-pages --write
 
 .PHONY: generate
 generate: export KV_WRITE_DOCS := 1
 generate: ready ## writes the files that .gitattributes marks as generated
 	@scripts/cargo test --workspace --lib tests::page
 	@scripts/suite monitoring
+	@scripts/format-pages --write
 	@scripts/suite subjects deploy_is_what
 	@# Afterwards, because it installs the chart with its new copies.
 	@scripts/suite subjects injection_gives_the_golden

@@ -110,9 +110,14 @@ follow_uninstall() {
 
 # Runs the first tutorial, without its clean-up.
 follow_first_secret() {
-    follow docs/first-secret.md variable-and-file "variable: first, file: first"
-    await "variable: first, file: second" kubectl -n shop logs deployment/web -c web --tail=1
-    follow docs/first-secret.md token "Read secret/data/shop/api:"
+    bash "$REPOSITORY/scripts/blocks" "$REPOSITORY/docs/first-secret.md" manifest >"$work/web.yaml"
+    follow docs/first-secret.md platform
+    follow docs/first-secret.md start
+    follow docs/first-secret.md change
+    # The application prints its file only at its start.
+    await 'password: "second"' kubectl -n shop logs deployment/web -c web
+    say "one change in Vault has restarted a pod"
+
     follow docs/first-secret.md other-namespace
     await "couldn't find key shop.web in ConfigMap default/kubernetes-vault-role-ids" kubectl describe pod guest
     await "its role_id is missing" kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod default/guest

@@ -69,7 +69,7 @@ watcher:
   refresh: false
   # Refreshes only the pods with these labels, such as "tier!=database".
   refreshSelector: ""
-  # How often it asks Vault for each path of those pods, up to 60. With 5, an audit log grows by 58 MB a day for each path.
+  # How often it asks Vault for each path of those pods, up to 60. Each request is in its audit log: docs/vault.md#size-vault.
   refreshIntervalSeconds: 5
   # Its login with its service account. `kubernetes-vault apply` creates the role.
   vault:
@@ -169,7 +169,7 @@ tls:
   # A Secret with certificates, which is mounted at /tls.
   existingSecret: ""
 
-# 1, 3 or 5; 0 stops the controller. With `persistence`, read "Replicas" in docs/operations.md before you reduce it.
+# 1, 3 or 5; 0 stops the controller. With `persistence`, read docs/operations.md#replicas before you reduce it.
 replicaCount: 3
 
 image:
@@ -200,7 +200,7 @@ serviceAccount:
   annotations: {}
 rbac:
   create: true
-  # A ClusterRole for TokenReviews, for tokens that the cluster's published keys cannot verify: docs/authentication.md.
+  # A ClusterRole for TokenReviews, for tokens that the cluster's published keys cannot verify: docs/bindings.md#tokenreview.
   # Turn it off only if you may create no ClusterRole.
   tokenReview: true
 
@@ -274,7 +274,7 @@ serviceMonitor:
   tlsSecret: ""
   # The Secret with the `ca.crt` that verifies the replicas. If empty, tlsSecret.
   caSecret: ""
-  # cert-manager writes and renews tlsSecret, by default `kubernetes-vault-scraper`: docs/authentication.md.
+  # cert-manager writes and renews tlsSecret, by default `kubernetes-vault-scraper`: docs/operations.md#the-certificate-of-prometheus.
   certManager:
     enabled: false
     # An issuer whose CA the metrics endpoint trusts, such as {kind: Issuer, name: kubernetes-vault-scraper}.

@@ -30,7 +30,7 @@ const OLD_STYLE: [&str; 3] = ["config", "log-level", "log-format"];
 
 /// Gives Kubernetes pods their secrets from Vault, as environment variables and files, or a Vault token of their own.
 ///
-/// In the controller's image, no command runs the controller.
+/// The controller's image runs the controller if it gets no command.
 #[derive(Parser, Clone, PartialEq, Eq, Debug)]
 #[command(name = NAME, after_help = help::OF_PROGRAM, max_term_width = 100)]
 #[command(mut_subcommands = help::complete)]
@@ -98,7 +98,7 @@ pub enum Command {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// Keep the verdicts of `secrets` up to date, and serve them as metrics.
+    /// Run the watcher, which serves the results of `secrets` as metrics.
     ///
     /// Needs no controller, and never reads a value. With --refresh, it brings a change in Vault to the sidecars in seconds.
     Watch(Box<watcher::Flags>),

@@ -89,7 +89,7 @@ fn watch(flags: &watcher::Flags, cli: &Cli) -> u8 {
     let result = block_on(async {
         let stop = CancellationToken::new();
         tokio::spawn(server::stop_on_signal(stop.clone()));
-        watcher::run(flags, cli.namespace.as_deref(), stop).await
+        watcher::run(flags, stop).await
     });
 
     match result {

@@ -805,7 +805,7 @@ tests:
               job: kubernetes-vault
             exp_annotations:
               summary: 'A voter of kubernetes-vault does not answer the leader.'
-              description: 'Only 4 voters in vault answer. Until the others are back, the cluster tolerates fewer failures. `kubernetes-vault status` on the leader names them.'
+              description: 'Only 4 voters in vault answer. Until the others are back, the Raft group tolerates fewer failures. `kubernetes-vault status` on the leader names them.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultreplicamissing'
   - name: 'KubernetesVaultReplicaMissing does not fire: all voters answer'
     interval: 1m
@@ -850,7 +850,7 @@ tests:
               job: kubernetes-vault
             exp_annotations:
               summary: 'Prometheus does not scrape all replicas of kubernetes-vault.'
-              description: 'Prometheus scrapes only 2 replicas in vault, but the cluster has more. Alerts do not cover the missing ones.'
+              description: 'Prometheus scrapes only 2 replicas in vault, but the Raft group has more. Alerts do not cover the missing ones.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultreplicanotscraped'
   - name: 'KubernetesVaultReplicaNotScraped does not fire: a lost replica is removed from the cluster'
     interval: 1m
@@ -886,7 +886,7 @@ tests:
               instance: b
             exp_annotations:
               summary: 'A replica of kubernetes-vault is not ready.'
-              description: 'b runs but cannot do its work. It is in no cluster, has not caught up, or its watch is not up to date. /readyz gives the reason.'
+              description: 'b runs but cannot do its work. It is in no Raft group, has not caught up, or its watch is not up to date. /readyz gives the reason.'
               runbook_url: 'docs/runbooks.md#kubernetesvaultreplicanotready'
   - name: 'KubernetesVaultReplicaNotReady does not fire: the replica joins'
     interval: 1m
@@ -989,8 +989,8 @@ tests:
               namespace: vault
               job: kubernetes-vault
             exp_annotations:
-              summary: 'Two clusters of kubernetes-vault are behind one Service.'
-              description: 'Replicas in vault belong to different clusters. Both clusters deliver, and neither knows what the other has delivered.'
+              summary: 'Two Raft groups of kubernetes-vault are behind one Service.'
+              description: 'Replicas in vault belong to different Raft groups. Both Raft groups deliver, and neither knows what the other has delivered.'
               runbook_url: 'docs/runbooks.md#kubernetesvaulttwoclusters'
   - name: 'KubernetesVaultTwoClusters does not fire: all replicas are in one cluster'
     interval: 1m
@@ -1014,7 +1014,7 @@ tests:
       - alertname: KubernetesVaultTwoClusters
         eval_time: 6m
         exp_alerts: []
-  - name: 'KubernetesVaultTwoClusters fires: a peer that is not scraped belongs to another cluster'
+  - name: 'KubernetesVaultTwoClusters fires: a peer that is not scraped belongs to another Raft group'
     interval: 1m
     input_series:
       - series: 'kubernetesvault_peers_refused_total{namespace="vault",job="kubernetes-vault",instance="a",cause="another_cluster"}'
@@ -1030,8 +1030,8 @@ tests:
               namespace: vault
               job: kubernetes-vault
             exp_annotations:
-              summary: 'Two clusters of kubernetes-vault are behind one Service.'
-              description: 'Replicas in vault belong to different clusters. Both clusters deliver, and neither knows what the other has delivered.'
+              summary: 'Two Raft groups of kubernetes-vault are behind one Service.'
+              description: 'Replicas in vault belong to different Raft groups. Both Raft groups deliver, and neither knows what the other has delivered.'
               runbook_url: 'docs/runbooks.md#kubernetesvaulttwoclusters'
   - name: 'KubernetesVaultPeersRefused fires: a replica with another secret keeps trying'
     interval: 1m

@@ -1,4 +1,4 @@
-# Your own configuration on top of deploy/: see "Your own configuration" in docs/other-installations.md. The Secret has the key
+# Your own configuration on top of deploy/: see docs/other-installations.md#your-own-configuration. The Secret has the key
 # raft-secret instead of token.
 resources: [../../deploy/replicated]
 images:

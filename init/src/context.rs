@@ -40,7 +40,9 @@ impl Context {
             if let Some(volume) = &identity_volume {
                 volume.verifier()?;
             } else if role.call_after.is_some() {
-                return Err(invalid("CALL_AFTER needs the volume at IDENTITY_PATH: see docs/authentication.md."));
+                return Err(invalid(
+                    "CALL_AFTER needs the volume at IDENTITY_PATH: see docs/other-installations.md#manual-injection.",
+                ));
             }
         }
 
@@ -122,9 +124,9 @@ impl Context {
 fn check_on_change(on_change: &OnChange, plan: Option<&Plan>, has_identity: bool) -> Result<(), ExitError> {
     let plan = plan.ok_or_else(|| invalid("ON_CHANGE has no effect without secrets. Remove it."))?;
     match on_change {
-        OnChange::Restart if !has_identity => {
-            Err(invalid("ON_CHANGE=restart needs the volume at IDENTITY_PATH: see docs/authentication.md."))
-        }
+        OnChange::Restart if !has_identity => Err(invalid(
+            "ON_CHANGE=restart needs the volume at IDENTITY_PATH: see docs/other-installations.md#manual-injection.",
+        )),
         OnChange::Reload(_) if !plan.has_files() => Err(invalid(format!(
             "A URL in {} needs files, because variables cannot be reloaded. Write restart.",
             crate::variables::written_name("ON_CHANGE")

@@ -129,7 +129,7 @@ impl Cause {
             }
             Self::Identity => {
                 "Mount a projected volume there, with a serviceAccountToken for the controller and the ConfigMap with its \
-                 ca.crt: see docs/authentication.md."
+                 ca.crt: see docs/bindings.md#authentication."
             }
             Self::NoToken => {
                 "Start `keep` after the init container that logs in, with the same volumes. It can replace a token only \

@@ -14,7 +14,7 @@ const NODE: &[Label] = &[Label {
 }];
 
 const CLUSTER: &[Label] = &[
-    Label { name: "cluster_id", values: Values::Open("the cluster's id, which all its members share") },
+    Label { name: "cluster_id", values: Values::Open("the Raft group's id, which all its members share") },
     Label { name: "epoch", values: Values::Open("how often it was recovered after the loss of its quorum") },
 ];
 
@@ -30,11 +30,11 @@ const REFUSALS: &[Label] = &[Label {
         ("another_secret", "a replica with another secret or an untrusted certificate; the log has the reason"),
         ("crowded_out", "too many connections at once"),
         ("bad_frame", "a frame that cannot be read: too large, another version, corrupt, truncated"),
-        ("misdirected", "a frame for another cluster, epoch or node; one or two are usual while a cluster forms"),
+        ("misdirected", "a frame for another Raft group, epoch or node; one or two are usual while a group forms"),
         ("not_member", "a frame from a node that is no longer a member"),
-        (ANOTHER_CLUSTER, "a peer behind the same service belongs to another cluster; each of its greetings counts"),
+        (ANOTHER_CLUSTER, "a peer behind the same service belongs to another Raft group; each of its greetings counts"),
         (NO_IDENTITY, "there is another replica, and this one has no identity for peers; counted once a minute"),
-        (ANOTHER_EPOCH, "a peer is in another epoch of the cluster; a few are usual after a recovery"),
+        (ANOTHER_EPOCH, "a peer is in another epoch of the Raft group; a few are usual after a recovery"),
     ]),
 }];
 
@@ -116,13 +116,13 @@ impl ClusterMetrics {
             tombstones: metrics
                 .gauge(metric("ledger_tombstones", "Settled ledger entries, which are kept for ten minutes."))?,
             format: metrics
-                .gauge(metric("ledger_format", "The cluster's format. Versions that do not know it cannot join."))?,
+                .gauge(metric("ledger_format", "The Raft group's format. Versions that do not know it cannot join."))?,
             capacity: metrics.gauge(metric(
                 "ledger_capacity_entries",
                 "The maximum number of ledger entries. If all are unsettled, new pods wait.",
             ))?,
             info: metrics.gauges(
-                metric("raft_cluster_info", "Always 1. The labels identify this replica's cluster.").by(CLUSTER),
+                metric("raft_cluster_info", "Always 1. The labels identify this replica's Raft group.").by(CLUSTER),
             )?,
             refused: metrics.counters(
                 metric("peers_refused_total", "Handshakes and frames refused on the peers' ports, by cause.")

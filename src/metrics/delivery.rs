@@ -73,7 +73,7 @@ const CALLS: &[Label] = &[Label {
         ("delivered", "the pod has its `secret_id`"),
         ("failed", "Vault or the push failed; the pod calls again"),
         ("not_proven", "the token is not valid"),
-        ("forbidden", "no binding matches, the namespace is not watched, or the address is not the pod's"),
+        ("forbidden", "no binding matches, the namespace is not served, or the address is not the pod's"),
         ("gone", "the pod or its grace period has ended"),
         ("not_leading", "the pod tries the next replica; this is normal"),
         ("too_soon", "within the last minute, the pod accepted the push of a call, or three failed"),

@@ -20,7 +20,7 @@ Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`.
 `incidents_total` show the cause. See also [scraping and the dashboard](monitoring.md), and [runbooks](runbooks.md).
 
 - Each replica serves its own `/metrics`. The leader counts the deliveries, so sum counters over all replicas, and take
-  the maximum of gauges that describe the cluster.
+  the maximum of gauges that describe the Raft group.
 - Series with a fixed list of label values start at zero, so that an alert does not miss the first event. Others appear
   with their first event. A response stays under 72 KiB: peers and AppRoles beyond that are counted together.
 - **Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
@@ -48,14 +48,14 @@ fn render(descriptions: &[Description]) -> String {
     }
 
     for (section, metrics) in sections {
-        write!(page, "\n## {}\n\n| metric | type and labels | meaning |\n|---|---|---|\n", title(section)).unwrap();
+        write!(page, "\n## {}\n\n", title(section)).unwrap();
         let mut explained: Vec<Label> = Vec::new();
         for one in metrics {
             let labels: Vec<String> = one.labels.iter().map(|label| format!(", `{}`", label.name)).collect();
-            let go = if one.in_go_version { " **Go**" } else { "" };
+            let go = if one.in_go_version { ", **Go**" } else { "" };
             let values: String =
                 one.labels.iter().filter(|label| !explained.contains(label)).map(value_lines).collect();
-            writeln!(page, "| `{}` | {}{} | {}{go}{values} |", one.name, one.kind, labels.concat(), one.help).unwrap();
+            writeln!(page, "- `{}` ({}{}{go}): {}{values}", one.name, one.kind, labels.concat(), one.help).unwrap();
             explained.extend(one.labels);
         }
     }
@@ -64,7 +64,7 @@ fn render(descriptions: &[Description]) -> String {
 }
 
 fn value_lines(label: &Label) -> String {
-    let line = |what: &str, meaning: &str| format!("<br>`{what}`: {meaning}");
+    let line = |what: &str, meaning: &str| format!("\n  - `{what}`: {meaning}");
     match label.values {
         Values::Open(meaning) => line(label.name, meaning),
         Values::Known(values) => {
@@ -79,7 +79,9 @@ fn the_metrics_documentation_matches_the_code() {
     if std::env::var_os(UPDATE).is_some() {
         std::fs::write(path(FILE), &rendered).unwrap();
     }
-    assert!(read(FILE) == rendered, "{FILE} does not match the code; update it with\n\n    make generate\n");
+    // `make generate` wraps the lines afterwards.
+    let is_current = read(FILE).split_whitespace().eq(rendered.split_whitespace());
+    assert!(is_current, "{FILE} does not match the code; update it with\n\n    make generate\n");
 }
 
 // Existing dashboards use these names.

@@ -41,7 +41,7 @@ variables:
 validations:
   - expression: variables.watched && variables.oldAnnotations[?'pod.boostport.com/vault-on-change'].orValue('') == 'restart'
     message: >-
-      kubernetes-vault may change only a workload in a namespace that it watches, whose pod template has
+      kubernetes-vault may change only a workload in a namespace that it serves, whose pod template has
       pod.boostport.com/vault-on-change: restart
   - expression: |-
       variables.levels.all(level,

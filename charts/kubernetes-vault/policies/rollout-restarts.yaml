@@ -23,7 +23,7 @@ variables:
 validations:
   - expression: variables.watched && variables.asks
     message: >-
-      kubernetes-vault may change only a Rollout in a namespace that it watches, which has
+      kubernetes-vault may change only a Rollout in a namespace that it serves, which has
       pod.boostport.com/vault-on-change: restart
   - expression: |-
       variables.levels.all(level,

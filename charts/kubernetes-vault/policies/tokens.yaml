@@ -19,6 +19,6 @@ variables:
 validations:
   # That is the most that injection/mutating/0-login.yaml asks for.
   - expression: "variables.seconds <= 5 * 86400 || !('kubernetes-vault-applications' in variables.audiences)"
-    message: A token with the audience kubernetes-vault-applications may last at most 120h. See docs/security.md
+    message: A token with the audience kubernetes-vault-applications may last at most 120h. See docs/service-account-login.md
   - expression: "variables.seconds <= 86400 || !('kubernetes-vault-login' in variables.audiences)"
     message: A token with the audience kubernetes-vault-login may last at most 24h. See docs/security.md

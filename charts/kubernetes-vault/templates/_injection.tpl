@@ -42,7 +42,7 @@ request.namespace == {{ lower (include "kubernetes-vault.watchNamespace" .) | pr
 {{- $found | default $given -}}
 {{- else if $apis.Has "v1/Pod" -}}
 {{- $value := include "kubernetes-vault.injects" . | empty | ternary "serviceAccountLogin.injection" "injection.enabled" -}}
-{{- fail (printf "%[1]s: this cluster has no MutatingAdmissionPolicy %[2]s. v1 needs Kubernetes 1.36, and v1beta1 needs 1.34 with its feature gate. Correct injection.apiVersion, or set %[1]s=false and use the Kustomize component: docs/annotations.md" $value ($given | default "API")) -}}
+{{- fail (printf "%[1]s: this cluster has no MutatingAdmissionPolicy %[2]s. v1 needs Kubernetes 1.36, and v1beta1 needs 1.34 with its feature gate. Correct injection.apiVersion, or set %[1]s=false and use the Kustomize component: docs/other-installations.md#older-clusters" $value ($given | default "API")) -}}
 {{- else if semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version -}}
 v1
 {{- else -}}

@@ -49,7 +49,7 @@ scrapeTimeout: {{ . }}
 {{- fail "serviceMonitor.tlsSecret is missing: metrics are served over https, so name the Secret with ca.crt, tls.crt and tls.key of Prometheus, or set serviceMonitor.certManager" -}}
 {{- end -}}
 {{- if and $certManager.enabled (not ($certManager.issuerRef).name) -}}
-{{- fail "serviceMonitor.certManager.issuerRef.name is missing: name an issuer whose CA the metrics endpoint trusts; see docs/authentication.md" -}}
+{{- fail "serviceMonitor.certManager.issuerRef.name is missing: name an issuer whose CA the metrics endpoint trusts; see docs/operations.md#the-certificate-of-prometheus" -}}
 {{- end -}}
 {{- /* The operator ignores such a ServiceMonitor, and says so only in its own log and Events. */ -}}
 {{- if and $monitor.interval $monitor.scrapeTimeout -}}

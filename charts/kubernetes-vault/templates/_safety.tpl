@@ -59,7 +59,7 @@
 {{- end -}}
 
 {{- if and $tls.vaultcabackends (not $tls.cafingerprint) (not (contains "any-server-gets-the-token" (toJson .Values.extraEnv))) -}}
-{{- fail "config.vault.tls.vaultCABackends needs caFingerprint, or any server at Vault's address would get the controller's token: docs/authentication.md has the command that prints it" -}}
+{{- fail "config.vault.tls.vaultCABackends needs caFingerprint, or any server at Vault's address would get the controller's token: docs/operations.md#vaults-ca has the command that prints it" -}}
 {{- end -}}
 {{- end }}
 

@@ -1,5 +1,5 @@
 # For an installation of `kubernetes-vault init`: a ServiceMonitor, whose client certificate cert-manager gets from Vault's PKI and renews.
-# docs/authentication.md has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
+# docs/operations.md#the-certificate-of-prometheus has the commands for Vault. Needs cert-manager 1.12, in the namespace cert-manager.
 serviceMonitor:
   enabled: true
   certManager:

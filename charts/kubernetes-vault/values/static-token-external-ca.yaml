@@ -1,5 +1,5 @@
 # Three controllers with TLS everywhere, and certificates from your own CA. Needs a Secret `kubernetes-vault-tls` with
-# `vault-ca.crt` and the files that docs/authentication.md creates.
+# `vault-ca.crt` and the files that docs/other-installations.md creates.
 #
 # This file has no bindings. Add your own, or team-bindings.yaml.
 config:

@@ -36,6 +36,18 @@ Exit codes:
   3  the controller does not answer, or cannot tell";
 
 const MANIFESTS: &str = "\
+Profiles for a controller with a static token. For the usual installation, use the Helm chart:
+  quick-start    one replica, for a trial
+  one-namespace  one replica that serves its own namespace, and has no other permissions
+  replicated     three replicas, which derive their key from the token
+  production     three replicas, with certificates from Vault's PKI
+  external-ca    three replicas, with certificates from your own CA
+  reference      the quick start of the Go version
+
+Other profiles:
+  monitoring     the scrape and the alerts, for the Prometheus operator
+  sample-app     an application that reads a secret with its token
+
 Example:
   kubernetes-vault manifests monitoring
 
@@ -92,7 +104,11 @@ pub(super) fn complete(command: Command) -> Command {
             return command.after_help(watcher::AFTER_HELP).args([config, level]);
         }
         "run" => return command.after_help(RUN),
-        "check" => return command.after_help(check::AFTER_HELP).args([level.hide(true), format]),
+        "check" => {
+            let namespace = namespace.help("The namespace for --approle and --injection");
+            let config = config.hide(false).value_name("PATH").help("The controller's configuration file");
+            return command.after_help(check::AFTER_HELP).args([namespace, config, level.hide(true), format]);
+        }
         name => {
             let example = if name == "explain" { "explain pod shop/web-0" } else { name };
             let text = format!(

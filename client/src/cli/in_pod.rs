@@ -9,7 +9,7 @@ use super::{Output, PodArgument};
 
 #[derive(clap::Subcommand, Clone, PartialEq, Eq, Debug)]
 pub enum InPod {
-    /// In the controller's pod: show the state of this replica and its cluster.
+    /// In the controller's pod: show the state of this replica and its Raft group.
     Status {
         /// The output format.
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
@@ -25,12 +25,12 @@ pub enum InPod {
         #[arg(short, long, value_name = "FORMAT", default_value = "text", value_parser = one_of(&Output::ALL))]
         output: Output,
     },
-    /// In the controller's pod: recover a cluster that has permanently lost most of its voters.
+    /// In the controller's pod: recover a Raft group that has permanently lost most of its voters.
     ///
     /// Without --yes, this is a dry run. Asks each listed peer first, and refuses if a quorum may still answer. Run it on
     /// one surviving replica.
     Recover {
-        /// Recover the cluster.
+        /// Recover the Raft group.
         #[arg(long)]
         yes: bool,
         /// The id of a voter that is permanently lost. Can be repeated. Only needed if this command asks for it.

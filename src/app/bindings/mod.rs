@@ -29,7 +29,7 @@ pub(super) fn start(
 }
 
 pub(super) fn without_files(config: &Config) -> RulesReceiver {
-    tracing::warn!("there are no bindings: every pod in a watched namespace may use any AppRole of the policy");
+    tracing::warn!("there are no bindings: every pod in a served namespace may use any AppRole of the policy");
 
     watch::Sender::new(Arc::new(config.rules_without_bindings())).subscribe()
 }

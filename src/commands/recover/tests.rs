@@ -50,7 +50,7 @@ fn refused_recovery_has_reasons() {
     assert_eq!(output(&answer, View::Text(Paint::PLAIN)).code, EXIT_FAILURE);
 
     let golden = "\
-Nothing was changed: this replica must not form the cluster again now.
+Nothing was changed: this replica must not form the Raft group again now.
 - two of three voters answer: they elect a leader by themselves
 ";
     assert_eq!(text(&answer), format!("{TABLE}{golden}"));
@@ -64,7 +64,7 @@ fn possible_recovery_describes_its_effects() {
     let golden = "\
 Nothing was changed yet.
 The quorum is lost. With --yes, node a1b2c3d4e5f60718, which has the newest log
-(term 7, index 812), forms the cluster again from its own ledger, with epoch 1.
+(term 7, index 812), forms the Raft group again from its own ledger, with epoch 1.
 The voters 0f1e2d3c4b5a6978 were not found: entries that only they have stored
 are lost, and they are rejected if they come back. Make sure that they are
 permanently lost before you continue.
@@ -73,7 +73,7 @@ permanently lost before you continue.
 
     let done = Recovery { has_leader: false, peers: peers(), verdict: Verdict::Done(plan()) };
     let golden = "\
-Node a1b2c3d4e5f60718 has formed the cluster again, with epoch 1. The others
+Node a1b2c3d4e5f60718 has formed the Raft group again, with epoch 1. The others
 join it automatically.
 ";
     assert_eq!(text(&done), format!("{TABLE}{golden}"));
@@ -116,5 +116,5 @@ fn recover_names_pods_lost_voters_or_the_leader() {
 
     let healthy = quorum::Recovery { outcome: Err(quorum::RecoverError::Leader), ..found };
     let text = text(&Recovery::new(&healthy, true));
-    assert!(text.ends_with("\nThe cluster has a leader, so there is nothing to recover. Nothing was changed.\n"));
+    assert!(text.ends_with("\nThe Raft group has a leader, so there is nothing to recover. Nothing was changed.\n"));
 }

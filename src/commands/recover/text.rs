@@ -15,10 +15,10 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
     text.push('\n');
     match &of.verdict {
         Verdict::Refused { .. } if of.has_leader => {
-            text += "The cluster has a leader, so there is nothing to recover. Nothing was changed.\n";
+            text += "The Raft group has a leader, so there is nothing to recover. Nothing was changed.\n";
         }
         Verdict::Refused { reasons } => {
-            text += "Nothing was changed: this replica must not form the cluster again now.\n";
+            text += "Nothing was changed: this replica must not form the Raft group again now.\n";
             for reason in reasons {
                 text += &wrap("- ", reason);
             }
@@ -31,7 +31,7 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
             text += &wrap(
                 "",
                 &format!(
-                    "Node {} has formed the cluster again, with epoch {}. The others join it automatically.",
+                    "Node {} has formed the Raft group again, with epoch {}. The others join it automatically.",
                     plan.survivor, plan.epoch
                 ),
             );
@@ -49,7 +49,7 @@ fn describe_plan(of: &Recovery, plan: &Plan) -> String {
         text += &format!(", which has the newest log (term {term}, index {index}),");
     }
 
-    text += &format!(" forms the cluster again from its own ledger, with epoch {}.", plan.epoch);
+    text += &format!(" forms the Raft group again from its own ledger, with epoch {}.", plan.epoch);
     if !plan.unaccounted.is_empty() {
         text += &format!(
             " The voters {} were not found: entries that only they have stored are lost, and they are rejected \

@@ -167,7 +167,7 @@ impl Status {
 
         if self.another_cluster_met_ms.or(leader.and_then(|leader| leader.another_cluster_met_ms)).is_some() {
             problems.push(format!(
-                "there are two clusters behind this service: a peer belongs to another one. Both deliver, and \
+                "there are two Raft groups behind this service: a peer belongs to another one. Both deliver, and \
                  {SEVERAL_CLUSTERS_REMEDY}"
             ));
         }
@@ -206,7 +206,7 @@ impl Status {
     fn cluster_problems(&self) -> Vec<String> {
         if self.role == Role::Forming || self.forming.is_some() {
             let reasons = self.forming.clone().unwrap_or_default();
-            return std::iter::once("this replica is in no cluster yet".to_owned()).chain(reasons).collect();
+            return std::iter::once("this replica is in no Raft group yet".to_owned()).chain(reasons).collect();
         }
 
         let voters: Vec<&Member> = self.members.iter().filter(|member| member.kind == MemberKind::Voter).collect();

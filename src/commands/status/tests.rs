@@ -125,7 +125,7 @@ fn problems_come_first() {
     let output = output(&status, View::Text(Paint::PLAIN));
     assert_eq!(output.code, EXIT_FAILURE);
     let golden = "\
-! this replica is in no cluster yet
+! this replica is in no Raft group yet
 ! 10.88.0.11 (pod kubernetes-vault-1) does not answer: connection refused; its
   container is running, so it is waited for
 
@@ -190,7 +190,7 @@ fn two_clusters_behind_one_service_are_a_problem() {
 
     let problems = status.problems();
     assert!(
-        problems.len() == 1 && problems[0].contains("two clusters") && problems[0].contains("raftDir"),
+        problems.len() == 1 && problems[0].contains("two Raft groups") && problems[0].contains("raftDir"),
         "{problems:?}"
     );
 
@@ -240,7 +240,7 @@ fn a_forming_replica_reports_its_reasons() {
     let mut status = healthy();
     status.role = Role::Forming;
     status.forming = Some(vec!["10.88.0.11 does not answer".to_owned()]);
-    assert_eq!(status.problems(), ["this replica is in no cluster yet", "10.88.0.11 does not answer"]);
+    assert_eq!(status.problems(), ["this replica is in no Raft group yet", "10.88.0.11 does not answer"]);
 }
 
 #[test]

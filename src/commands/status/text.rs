@@ -28,7 +28,7 @@ pub(super) fn text(of: &Status, paint: Paint) -> String {
     for (name, value) in [
         ("version", of.version.clone()),
         ("node", format!("{}{pod}", of.node)),
-        ("cluster", cluster),
+        ("group", cluster),
         ("role", format!("{}{lease}, term {}", role(of.role), of.term)),
         ("leader", format!("{}{leader_pod}", of.leader.as_deref().unwrap_or("unknown"))),
         // The reason is among the problems above.

@@ -1,4 +1,4 @@
-//! Runs the examples of docs/authentication.md: their commands, with the configurations of `deploy/`.
+//! Runs the examples of docs/operations.md: their commands, with the configurations of `deploy/`.
 //!
 //! Only the namespace and the CA of Vault's certificate differ. The first example gets that CA as the file that it
 //! names; in the second, the PKI mount already has it.
@@ -17,7 +17,7 @@ use tokio::process::Command;
 use crate::helpers::plans::{EXTERNAL_CA, EXTERNAL_CA_SCRIPT, configured};
 use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 
-const PAGE: &str = "docs/authentication.md";
+const PAGE: &str = "docs/operations.md";
 const PRODUCTION: &str = include_str!("../../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../../deploy/vault/pki.hcl");
 const SET_UP: &str = r#""$CLIENT" init approle --context testbed --store secret --namespace "$NAMESPACE" --yes \

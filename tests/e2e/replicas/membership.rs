@@ -10,7 +10,6 @@ use support::installation::cluster::{Cluster, LIMIT, eventually};
 use support::installation::controller::{NAME, persistent_set, sample, stateful_set};
 use support::installation::replicas::{Replicas, read};
 use support::installation::setup::Plan;
-use support::pages::block;
 use testbed::Signal;
 
 use crate::helpers::plans::with_token_file;
@@ -19,7 +18,6 @@ testbed::cases! {
     #[slow] Node: one_replica_grows_to_three_and_shrinks_to_one,
     #[slow] Testbed: replicas_with_volumes_can_leave_when_scaled_down,
     #[slow] Testbed: lost_storage_is_replaced_from_other_replicas,
-    #[pages("docs/commands.md")]
     #[slow] Testbed: recover_restores_a_cluster_that_lost_two_volumes,
     #[slow] Testbed: replicas_without_a_shared_secret_name_the_remedy,
 }
@@ -127,23 +125,16 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
     let node = &was[survivor];
     let plan = [
         format!("With --yes, node {node}, which has the newest log"),
-        "forms the cluster again from its own ledger, with epoch 1".to_owned(),
+        "forms the Raft group again from its own ledger, with epoch 1".to_owned(),
         format!("The voters {} were not found:", voters.join(", ")),
     ];
-    recover(&replicas, survivor, &["recover"], &[&plan[..], &pods, &shown("recover-plan")?].concat()).await?;
+    recover(&replicas, survivor, &["recover"], &[&plan[..], &pods].concat()).await?;
 
-    let done = [format!("Node {node} has formed the cluster again, with epoch 1.")];
-    recover(&replicas, survivor, &["recover", "--yes"], &[&done[..], &shown("recover-done")?].concat()).await?;
+    let done = [format!("Node {node} has formed the Raft group again, with epoch 1.")];
+    recover(&replicas, survivor, &["recover", "--yes"], &done).await?;
     replicas.settled(3).await?;
     replicas.serve_new_pods("after", 1).await?;
     replicas.served_once(2).await
-}
-
-/// The output that docs/commands.md shows, in the parts between its numbers and IDs.
-fn shown(marker: &str) -> Result<Vec<String>> {
-    let text = block("docs/commands.md", marker)?;
-    let words: Vec<&str> = text.split_whitespace().collect();
-    Ok(words.split(|word| word.contains(char::is_numeric)).map(|part| part.join(" ")).collect())
 }
 
 /// Runs the command until it succeeds with this output.

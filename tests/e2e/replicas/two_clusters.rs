@@ -22,7 +22,7 @@ const APART: &str = "apart";
 /// The fourth replica of the StatefulSet.
 const NEWCOMER: &str = "kubernetes-vault-3";
 /// The log messages of members and of a new replica.
-const SEVERAL: &str = "several clusters are behind this service";
+const SEVERAL: &str = "several Raft groups are behind this service";
 
 testbed::cases! {
     #[slow] Testbed: two_clusters_behind_one_service_stay_apart,
@@ -101,7 +101,7 @@ async fn select(replicas: &Replicas, labels: &Value) -> Result<()> {
 
 async fn cluster_of(replicas: &Replicas, pod: &str) -> Result<String> {
     let status = replicas.status(pod).await?;
-    Ok(status["cluster"].as_str().with_context(|| format!("{pod} is in no cluster"))?.to_owned())
+    Ok(status["cluster"].as_str().with_context(|| format!("{pod} is in no Raft group"))?.to_owned())
 }
 
 /// Waits until a replica reports `other` as a member of `cluster` in its log, metrics and status.

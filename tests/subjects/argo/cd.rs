@@ -10,6 +10,7 @@ use testbed::Testbed;
 use super::{install, peer, wait_for};
 use crate::guides::manual::with_shell;
 use crate::helpers::clusters::file;
+use crate::helpers::pages::page;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
 use crate::rotation::database::kill_leader;
@@ -71,7 +72,10 @@ async fn start_servers(bed: &Testbed, shell: &Shell) -> Result<Vec<Process>> {
     install(shell, "argocd", "argo-cd-crds.yaml").await?;
     bed.kubectl(&["-n", "argocd", "apply", "-f", &file(bed, "argocd.yaml", SETTINGS)?]).await?;
     shell
-        .one(&format!("mkdir sockets && cp {} plugin.yaml", file(bed, "plugin.yaml", &block(CHARTS, "argo-plugin")?)?))
+        .one(&format!(
+            "mkdir sockets && cp {} plugin.yaml",
+            file(bed, "plugin.yaml", &page("examples/argo-cd-plugin.yaml")?)?
+        ))
         .await?;
     shell
         .one("TMPDIR=$PWD ARGOCD_PLUGINSOCKFILEPATH=$PWD/sockets ARGOCD_GPG_ENABLED=false ARGOCD_FAKE_IN_CLUSTER=true")
@@ -92,7 +96,7 @@ async fn start_servers(bed: &Testbed, shell: &Shell) -> Result<Vec<Process>> {
 async fn install_and_disturb(bed: &Testbed, shell: &Shell) -> Result<()> {
     add_application(bed, shell, &block(GITOPS, "argo-cd")?).await?;
     shell.one("vault kv put secret/shop/blog admin=one root=two database=three").await?;
-    add_application(bed, shell, &block(CHARTS, "argo-application")?).await?;
+    add_application(bed, shell, &page("examples/argo-cd-application.yaml")?).await?;
     wait_for(shell, LOG, "one mysql://blog:three@db mysql://blog:three@db three").await?;
     wait_for(shell, &format!("{APPLICATIONS} -o jsonpath='{{..operationState.phase}}'"), "Succeeded Succeeded").await?;
     // Self-heal and pruning would each start an operation.

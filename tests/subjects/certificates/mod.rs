@@ -17,7 +17,6 @@ use crate::helpers::pages::{replaced, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages(PAGE)]
     Java: certificates_are_read_by_keytool_and_openssl = stores::of_each_key_type,
     #[pages("README.md", "docs/rotation.md", PAGE)]
     Java: certificates_rotate_without_a_failed_connection = follow_the_page,

@@ -2,10 +2,9 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use support::pages::block;
 use testbed::Testbed;
 
-use super::PAGE;
+use crate::helpers::pages::page;
 use crate::helpers::shell::Shell;
 use crate::rotation::{NAMESPACE, apply, template, with_installation};
 
@@ -74,7 +73,7 @@ pub(super) async fn of_each_key_type(bed: &Testbed) -> Result<()> {
 
 /// The store of the guide must have Java's own roots, and the four certificates of `trust.p12`.
 async fn keep_public_roots(shell: &Shell) -> Result<()> {
-    let commands = block(PAGE, "java-public-roots")?;
+    let commands = page("examples/java-truststore.sh")?;
     let commands = commands.replace("/vault/secrets/truststore.p12", "trust.p12").replace("/tmp/", "");
     shell.one(&format!("(JAVA_HOME=$KV_JAVA PATH=$KV_JAVA/bin:$PATH\n{commands}\n)")).await?;
 

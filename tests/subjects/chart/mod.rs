@@ -318,8 +318,9 @@ fn equal_keys() -> Result<()> {
 fn readme() -> Result<()> {
     let text = std::fs::read_to_string(chart().join("README.md"))?;
     let (files, rows) = text.split_once("\n## Values\n").context("the README has no section Values")?;
-    let mut documented: BTreeMap<&str, &str> =
-        rows.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` | ")).collect();
+    let items = rows.split("\n- `").skip(1).map(|item| item.split_whitespace().collect::<Vec<_>>().join(" "));
+    let items: Vec<String> = items.collect();
+    let mut documented: BTreeMap<&str, &str> = items.iter().filter_map(|item| item.split_once('`')).collect();
 
     let values: Value = serde_yaml::from_str(&std::fs::read_to_string(chart().join("values.yaml"))?)?;
     let mut pending: Vec<(String, &Value)> =
@@ -327,7 +328,7 @@ fn readme() -> Result<()> {
     while let Some((name, value)) = pending.pop() {
         if let Some(row) = documented.remove(name.as_str()) {
             // Other defaults are described in words.
-            if let Some((default, _)) = row.strip_prefix('`').and_then(|row| row.split_once('`')) {
+            if let Some((default, _)) = row.strip_prefix(" (default: `").and_then(|row| row.split_once('`')) {
                 ensure!(serde_yaml::from_str::<Value>(default)? == *value, "the default of {name} is {value}");
             }
             continue;

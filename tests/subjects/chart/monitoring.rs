@@ -15,7 +15,7 @@ testbed::cases! {
     ApiServer: the_service_monitor_takes_scrape_options = scrape_options,
     NoServer: alerts_can_be_disabled_labelled_and_linked = alerts,
     NoServer: the_service_monitor_uses_cert_managers_secret = scraper_secret,
-    #[pages("docs/authentication.md")]
+    #[pages("docs/operations.md")]
     #[gate] Cluster: vault_signs_what_cert_manager_would_request = signed,
     NoServer: bad_monitoring_values_get_one_clear_line = bad_values,
 }
@@ -102,7 +102,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
     shell
         .one(r#"kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes"#)
         .await?;
-    shell.all(&steps("docs/authentication.md", "prometheus")?).await?;
+    shell.all(&steps("docs/operations.md", "prometheus")?).await?;
 
     let (addr, ca) = (json!(bed.vault()?.address()), json!(bed.vault()?.ca()));
     let values = format!("--set-json=vault.addr={addr},vault.caCert={ca},injection.enabled=false");

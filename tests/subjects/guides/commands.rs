@@ -71,7 +71,6 @@ async fn nothing_is_left(shell: &Shell) -> Result<()> {
     Ok(())
 }
 
-/// `kind/readme` goes on with the other applications of docs/first-secret.md.
 async fn readme(bed: &Testbed) -> Result<()> {
     let shell = Shell::new(bed, false)?;
     let commands = [steps("README.md", "install")?, steps("README.md", "application")?].concat();
@@ -98,7 +97,7 @@ async fn readme(bed: &Testbed) -> Result<()> {
 
 /// A Deployment whose file follows its secret. `make versions` relies on this.
 async fn variable_and_file(bed: &Testbed, shell: &Shell) -> Result<()> {
-    shell.all(&steps("docs/first-secret.md", "variable-and-file")?).await?;
+    super::manual::start_example(shell).await?;
     let pod = shell.one("kubectl -n shop get pod -o jsonpath='{.items[0].metadata.name}'").await?;
     for file in ["first", "second"] {
         let line = format!("variable: first, file: {file}\n");

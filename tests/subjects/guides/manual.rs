@@ -12,16 +12,14 @@ use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{
-    APPLICATIONS, DEVELOPERS, INSTALLATION, MONITORING, RECOVERY, delete_value, replaced, shows, steps,
+    APPLICATIONS, FIRST_SECRET, INSTALLATION, MONITORING, RECOVERY, delete_value, replaced, shows, steps,
     wait_until_shown,
 };
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages("README.md", DEBUG, FIRST_SECRET, "docs/init-container.md", TROUBLESHOOTING)]
+    #[pages("README.md", FIRST_SECRET, "docs/init-container.md", TROUBLESHOOTING)]
     #[slow] Cluster: manual_shows_a_first_secret_and_its_errors = first_secret,
-    #[pages("README.md", DEVELOPERS)]
-    #[slow] Cluster: manual_starts_with_a_whole_deployment = whole_deployment,
     #[pages("README.md", FIRST_SECRET, INSTALLATION, "docs/rotating-credentials.md")]
     #[slow] Cluster: manual_rotates_database_credentials = trial_to_production,
     #[pages(
@@ -31,12 +29,10 @@ testbed::cases! {
     #[slow] Cluster: manual_has_the_events_of_a_second_month = second_month,
 }
 
-const CERTIFICATES: &str = "docs/authentication.md";
+const CERTIFICATES: &str = "docs/operations.md";
 const COMMANDS: &str = "docs/commands.md";
 const FILE: &str = "docs/installation-file.md";
 const SERVICE_ACCOUNT_LOGIN: &str = "docs/service-account-login.md";
-const FIRST_SECRET: &str = "docs/first-secret.md";
-const DEBUG: &str = "docs/debug-an-application.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 
 /// A case has one cluster, so this makes the first installation that of another one.
@@ -61,10 +57,8 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
     let result = with_shell(bed, async |shell| {
         let follow = async |marker| shell.all(&steps(FIRST_SECRET, marker)?).await;
         shell.all(&[steps("README.md", "install")?, steps("README.md", "application")?].concat()).await?;
-        shows(FIRST_SECRET, "first-output", &follow("variable-and-file").await?)?;
-        wait_until_shown(shell, "kubectl -n shop logs deployment/web -c web", FIRST_SECRET, "second-output").await?;
-        shell.one("REGISTRY=localhost/kubernetes-vault").await?;
-        shows(FIRST_SECRET, "token-output", &follow("token").await?)?;
+        follow("platform").await?;
+        start_and_change(shell, str::to_owned).await?;
 
         for marker in ["other-namespace", "other-role-id"] {
             follow(marker).await?;
@@ -74,10 +68,7 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
         credential_files(shell).await?;
         debug_as_developer(bed).await?;
 
-        for marker in ["explain", "check"] {
-            let command = block(TROUBLESHOOTING, marker)?;
-            wait_until_shown(shell, &command, TROUBLESHOOTING, &format!("{marker}-output")).await?;
-        }
+        wait_until_shown(shell, &block(TROUBLESHOOTING, "explain")?, TROUBLESHOOTING, "explain-output").await?;
 
         follow("clean-up").await.map(drop)
     })
@@ -88,25 +79,26 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
     result
 }
 
-async fn whole_deployment(bed: &Testbed) -> Result<()> {
-    with_shell(bed, async |shell| {
-        shell.all(&[steps("README.md", "install")?, steps(DEVELOPERS, "platform")?].concat()).await?;
-        start_and_change(shell, str::to_owned).await
-    })
-    .await
+/// Starts the chart's example with a variable and a file, and changes its password.
+pub(super) async fn start_example(shell: &Shell) -> Result<()> {
+    const START: &str = "vault kv put secret/shop/web password=first && kubectl apply -f $CHART/examples/web.yaml &&
+        kubectl -n shop rollout status deployment/web && vault kv put secret/shop/web password=second";
+
+    shell.all(&steps(FIRST_SECRET, "platform")?).await?;
+    shell.one(START).await.map(drop)
 }
 
-/// Follows the developers' first page. `adapt` makes the changes that another page asks for.
+/// Follows the first tutorial. `adapt` makes the changes that another page asks for.
 pub(crate) async fn start_and_change(shell: &Shell, adapt: impl Fn(&str) -> String) -> Result<()> {
-    let manifest = adapt(&block(DEVELOPERS, "manifest")?);
-    let log = adapt(&block(DEVELOPERS, "log")?);
+    let manifest = adapt(&block(FIRST_SECRET, "manifest")?);
+    let log = adapt(&block(FIRST_SECRET, "log")?);
     shell.one(&format!("cat > web.yaml <<'EOF'\n{manifest}EOF")).await?;
 
     for marker in ["start", "change"] {
-        for command in steps(DEVELOPERS, marker)? {
+        for command in steps(FIRST_SECRET, marker)? {
             shell.one(&adapt(&command)).await?;
         }
-        wait_until_shown(shell, &log, DEVELOPERS, &format!("{marker}-output")).await?;
+        wait_until_shown(shell, &log, FIRST_SECRET, &format!("{marker}-output")).await?;
     }
     Ok(())
 }
@@ -123,12 +115,8 @@ async fn debug_as_developer(bed: &Testbed) -> Result<()> {
     shell.one(BECOME_DEVELOPER).await?;
     ensure!(shell.one("! kubectl -n kubernetes-vault get pods").await?.contains("Forbidden"));
 
-    shell.all(&[steps(DEBUG, "typo")?, steps(DEBUG, "no-label")?].concat()).await?;
-    for marker in ["describe", "refused", "secrets", "lint"] {
-        wait_until_shown(&shell, &block(DEBUG, marker)?, DEBUG, &format!("{marker}-output")).await?;
-    }
-
-    shell.one("kubectl -n shop delete pod no-label").await.map(drop)
+    shell.all(&steps(TROUBLESHOOTING, "typo")?).await?;
+    wait_until_shown(&shell, &block(TROUBLESHOOTING, "describe")?, TROUBLESHOOTING, "describe-output").await
 }
 
 async fn credential_files(shell: &Shell) -> Result<()> {
@@ -154,7 +142,7 @@ async fn trial_to_production(bed: &Testbed) -> Result<()> {
         shell.all(&steps("README.md", "install")?).await?;
         // Our stand-in for an editor drops comments, so this comes first. Only Helm reads these lines.
         shell.one("sed -i '/# for a trial/d' values.yaml").await?;
-        shell.all(&steps(FIRST_SECRET, "variable-and-file")?).await?;
+        start_example(shell).await?;
         let printed = shell.all(&steps("docs/rotating-credentials.md", "tutorial")?).await?;
         let users: Vec<&str> =
             printed.lines().filter(|line| line.starts_with("logged in as v-kubernet-orders-")).collect();

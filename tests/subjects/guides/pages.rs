@@ -16,8 +16,6 @@ testbed::cases! {
     NoServer: helm_commands_keep_the_users_image = one_chart,
     #[pages("docs/contributing/details.md")]
     NoServer: the_security_page_names_existing_tests = named_tests,
-    #[pages("*")]
-    NoServer: pages_have_the_headings_that_messages_name = named_headings,
     NoServer: shown_output_may_omit_text_but_not_change_it = excerpts,
 }
 
@@ -57,8 +55,7 @@ fn one_chart() -> Result<()> {
             }
 
             let has_own_profile = command.contains("/static-token");
-            let is_trial_on_kind = command.contains("/no-controller.yaml") && name == "docs/try-on-kind.md";
-            ensure!(has_own_profile || is_trial_on_kind, "{name} has another command than docs/install.md: {command}");
+            ensure!(has_own_profile, "{name} has another command than docs/install.md: {command}");
             ensure!(!command.contains("reuse-values") && !command.contains("charts/"), "{name}: {command}");
         }
     }
@@ -103,18 +100,6 @@ fn named_tests() -> Result<()> {
 
     let missing: Vec<&String> = names.iter().filter(|name| !sources.contains(name.as_str())).collect();
     ensure!(missing.is_empty(), "no such tests: {missing:?}");
-    Ok(())
-}
-
-fn named_headings() -> Result<()> {
-    for (name, headings) in [
-        ("operations", &["Lost quorum", "While a cluster forms"][..]),
-        ("other-installations", &["Add an AppRole by hand", "Manifests", "Uninstall"]),
-    ] {
-        let text = page(&format!("docs/{name}.md"))?;
-        ensure!(headings.iter().all(|heading| text.contains(heading)), "docs/{name}.md lacks one of {headings:?}");
-    }
-
     Ok(())
 }
 

@@ -13,8 +13,8 @@ use crate::helpers::shell::Shell;
 testbed::cases! {
     #[pages("README.md")]
     NoServer: the_readme_shows_the_pod_that_it_applies = readme_pod,
-    #[pages("docs/first-secret.md", "docs/rotating-credentials.md")]
-    NoServer: tutorials_show_the_manifests_that_they_apply = tutorial_manifests,
+    #[pages("docs/rotating-credentials.md")]
+    NoServer: tutorial_shows_the_manifest_that_it_applies = tutorial_manifest,
 }
 
 fn yaml_blocks(text: &str) -> impl Iterator<Item = &str> {
@@ -31,12 +31,12 @@ fn readme_pod() -> Result<()> {
     Ok(())
 }
 
-fn tutorial_manifests() -> Result<()> {
-    for (tutorial, name) in [("docs/first-secret.md", "web"), ("docs/rotating-credentials.md", "orders")] {
-        let example = page(&format!("charts/kubernetes-vault/examples/{name}.yaml"))?;
-        let applied = example.lines().skip_while(|line| line.starts_with('#'));
-        ensure!(block(tutorial, "manifest")?.lines().eq(applied), "{tutorial} differs from examples/{name}.yaml");
-    }
+fn tutorial_manifest() -> Result<()> {
+    let example = page("charts/kubernetes-vault/examples/orders.yaml")?;
+    let applied = example.lines().skip_while(|line| line.starts_with('#'));
+    let shown = block("docs/rotating-credentials.md", "manifest")?;
+
+    ensure!(shown.lines().eq(applied), "the tutorial differs from examples/orders.yaml");
     Ok(())
 }
 

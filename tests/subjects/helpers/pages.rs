@@ -14,7 +14,7 @@ use super::shell::Shell;
 
 pub(crate) const INSTALLATION: &str = "docs/install.md";
 pub(crate) const APPLICATIONS: &str = "docs/manage-applications.md";
-pub(crate) const DEVELOPERS: &str = "docs/for-developers.md";
+pub(crate) const FIRST_SECRET: &str = "docs/first-secret.md";
 pub(crate) const MONITORING: &str = "docs/monitoring.md";
 pub(crate) const OTHER: &str = "docs/other-installations.md";
 pub(crate) const RECOVERY: &str = "docs/recovery.md";

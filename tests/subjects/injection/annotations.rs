@@ -42,8 +42,8 @@ pub(super) fn agree() -> Result<()> {
     selected.retain(|name| !MARKERS.contains(&name.as_str()));
 
     let manual = read("docs/annotations.md")?;
-    let table = between(&manual, "| annotation |", "\n\n")?;
-    let documented = names(table, r"(?m)(?:^\| |, )`pod\.boostport\.com/vault-([a-z-]+)`")?;
+    let table = between(&manual, "## Annotations\n\n", "\n\n")?;
+    let documented = names(table, r"(?m)(?:^- |, )`pod\.boostport\.com/vault-([a-z-]+)`")?;
 
     for (place, listed) in [
         ("validating.yaml", accepted),

@@ -56,7 +56,7 @@ async fn with_settings(release: &Release<'_>, proxy: &Value) -> Result<()> {
         .await?;
     let elsewhere = Release { namespace: "settings".to_owned(), ..*release };
     super::create_namespace(release.bed, &elsewhere.namespace).await?;
-    elsewhere.refuses(&pod(&[], json!({})), &["does not watch"]).await
+    elsewhere.refuses(&pod(&[], json!({})), &["does not serve"]).await
 }
 
 pub(super) async fn two(bed: &Testbed) -> Result<()> {

@@ -217,7 +217,7 @@ async fn unwatched(release: &Release<'_>) -> Result<()> {
 
     for pod in [pod(&[], json!({})), copy] {
         elsewhere
-            .refuses(&pod, &[DENIED, "does not watch the namespace not-refusals. Add it to watchNamespace"])
+            .refuses(&pod, &[DENIED, "does not serve the namespace not-refusals. Add it to watchNamespace"])
             .await?;
     }
 

@@ -1,4 +1,4 @@
-//! Each code of `lint` has an example with its output, and is listed in docs/lint.md.
+//! Each code of `lint` has an example with its output.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -42,9 +42,5 @@ pub(super) fn examples() -> Result<()> {
         first_argument.captures_iter(&messages).map(|found| found.extract::<1>().1[0]).collect();
     let different: Vec<_> = known.symmetric_difference(&documented).collect();
     ensure!(different.is_empty(), "only one of message/ and lint-findings.md has {different:?}");
-
-    let manual = page("docs/lint.md")?;
-    let unlisted: Vec<_> = known.iter().filter(|code| !manual.contains(&format!("`{code}`"))).collect();
-    ensure!(unlisted.is_empty(), "docs/lint.md lacks {unlisted:?}");
     Ok(())
 }

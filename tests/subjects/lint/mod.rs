@@ -29,7 +29,6 @@ testbed::cases! {
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     #[pages(PAGE)]
     #[slow] Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
-    #[pages("docs/lint.md")]
     #[gate] NoServer: lint_prints_what_its_page_shows = findings::examples,
 }
 

@@ -1,4 +1,4 @@
-//! The pages for moving from other tools, without these tools. `make migrations` runs two of them beside us.
+//! The page for moving from other tools, without these tools. `make migrations` runs two of them beside us.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -11,8 +11,6 @@ use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{shows, steps};
 use crate::helpers::shell::Shell;
 
-const BANK_VAULTS: &str = "docs/from-bank-vaults.md";
-const OPERATORS: &str = "docs/from-operators.md";
 const DELETE: &str =
     "kubectl delete --ignore-not-found --cascade=foreground deployment/web secret/web-vault serviceaccount/web";
 
@@ -51,8 +49,8 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
 }
 
 async fn from_webhooks(bed: &Testbed, shell: &Shell) -> Result<()> {
-    save(bed, shell, "web.yaml", &block(BANK_VAULTS, "deployment")?).await?;
-    shows(BANK_VAULTS, "move-output", &shell.all(&steps(BANK_VAULTS, "move")?).await?)?;
+    save(bed, shell, "web.yaml", &block(MIGRATION, "bank-deployment")?).await?;
+    shows(MIGRATION, "bank-move-output", &shell.all(&steps(MIGRATION, "bank-move")?).await?)?;
     has_password(shell, "printenv PASSWORD").await?;
 
     save(bed, shell, "release.yaml", RELEASE).await?;
@@ -69,18 +67,18 @@ async fn from_operators(bed: &Testbed, shell: &Shell) -> Result<()> {
     shell.one(&format!("{UPGRADE} --wait --set restarts.enabled=true --set-json '{login}'")).await?;
     wait_for_policy(bed, r#""audience": "vault""#).await?;
 
-    save(bed, shell, "web.yaml", &block(OPERATORS, "deployment")?).await?;
-    shows(OPERATORS, "references-output", &shell.all(&steps(OPERATORS, "references")?).await?)?;
-    shows(OPERATORS, "policy-output", &shell.one(&block(OPERATORS, "policy")?).await?)?;
-    shell.all(&steps(OPERATORS, "role")?).await?;
-    let mut rollout = steps(OPERATORS, "move")?;
+    save(bed, shell, "web.yaml", &block(MIGRATION, "deployment")?).await?;
+    shows(MIGRATION, "references-output", &shell.all(&steps(MIGRATION, "references")?).await?)?;
+    shows(MIGRATION, "policy-output", &shell.one(&block(MIGRATION, "policy")?).await?)?;
+    shell.all(&steps(MIGRATION, "role")?).await?;
+    let mut rollout = steps(MIGRATION, "move")?;
     rollout.retain(|command| !command.contains("vaultstaticsecret"));
     shell.all(&rollout).await?;
     shell.one("vault kv put internal/other password=of-another-application").await?;
     expect(bed, "default", &pod("default-web", "web", "vault:internal/other#password"), "permission denied").await?;
     has_password(shell, "printenv password").await?;
 
-    shell.all(&steps(OPERATORS, "approle")?).await?;
+    shell.all(&steps(MIGRATION, "approle")?).await?;
     has_password(shell, "cat /etc/web/password").await
 }
 

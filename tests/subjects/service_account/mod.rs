@@ -17,7 +17,7 @@ use crate::helpers::shell::Shell;
 testbed::cases! {
     #[pages(PAGE, "docs/several-clusters.md")]
     OpenBao: service_account_uses_vault_namespaces = several_vaults::namespaces,
-    #[pages("docs/from-operators.md", MIGRATION, PAGE)]
+    #[pages(MIGRATION, PAGE)]
     Cluster: service_account_serves_the_injectors_tutorial = tutorial,
     #[pages(PAGE)]
     #[slow] Cluster: service_account_errors_name_their_remedy = errors,
@@ -27,12 +27,12 @@ testbed::cases! {
     #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
     #[pages(PAGE, "docs/several-clusters.md")]
     #[slow] Cluster: service_account_uses_several_vaults_and_mounts = several_vaults::vaults_and_mounts,
-    #[pages("README.md", "docs/from-bank-vaults.md", "docs/from-operators.md", MIGRATION, PAGE)]
+    #[pages("README.md", MIGRATION, PAGE)]
     #[slow] Cluster: migration_pages_give_pods_their_secrets = migrations::follow,
 }
 
 const PAGE: &str = "docs/service-account-login.md";
-const MIGRATION: &str = "docs/from-vault-k8s.md";
+const MIGRATION: &str = "docs/migrate.md";
 const UPGRADE: &str = "helm upgrade kubernetes-vault target/images/kubernetes-vault -n kubernetes-vault --reuse-values";
 const PASSWORD: &str = "vault:internal/database/config#password";
 

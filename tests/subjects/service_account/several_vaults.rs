@@ -1,4 +1,4 @@
-//! The recipes of docs/several-clusters.md. Each Vault and Vault namespace has another password at the same path.
+//! The recipes for several Vaults, mounts and Vault namespaces. Each Vault and Vault namespace has another password at the same path.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -11,7 +11,8 @@ use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
 
-const PAGE: &str = "docs/several-clusters.md";
+const PAGE: &str = super::PAGE;
+const CHILDREN: &str = "docs/several-clusters.md";
 
 /// Adds the role `internal-app` at `mount`, in the Vault that `variables` select.
 async fn add_login(shell: &Shell, variables: &str, mount: &str) -> Result<()> {
@@ -41,7 +42,7 @@ async fn add_secret(shell: &Shell, variables: &str, password: &str) -> Result<()
 async fn let_pods_choose(bed: &Testbed, shell: &Shell) -> Result<Value> {
     shell.all(&steps(PAGE, "per-pod")?).await?;
     wait_for_policy(bed, "example.com/vault-auth-mount").await?;
-    Ok(serde_yaml::from_str(&block(PAGE, "pod")?)?)
+    Ok(serde_yaml::from_str(&block(PAGE, "per-pod-manifest")?)?)
 }
 
 pub(super) async fn vaults_and_mounts(bed: &Testbed) -> Result<()> {
@@ -108,8 +109,8 @@ pub(crate) async fn namespaces(bed: &Testbed) -> Result<()> {
         wait_for_policy(bed, "company").await?;
         expect(bed, "default", &pod("internal-app", "internal-app", PASSWORD), "from-the-parent").await?;
 
-        let child = pod("internal-app", "internal-app", block(PAGE, "child-reference")?.trim());
-        let policy = file(bed, "child.hcl", &block(PAGE, "child-policy")?)?;
+        let child = pod("internal-app", "internal-app", block(CHILDREN, "child-reference")?.trim());
+        let policy = file(bed, "child.hcl", &block(CHILDREN, "child-policy")?)?;
         shell.one(&format!("vault policy write -namespace=company internal-app {policy}")).await?;
         expect(bed, "default", &child, "from-the-child").await.map(drop)
     })

@@ -9,17 +9,18 @@ use testbed::{Testbed, poll_until};
 use crate::guides::manual::start_and_change;
 use crate::helpers::LIMIT;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{DEVELOPERS, INSTALLATION, delete_value, steps};
+use crate::helpers::pages::{FIRST_SECRET, INSTALLATION, delete_value, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
-    #[pages(DEVELOPERS, INSTALLATION, PAGE)]
+    #[pages(FIRST_SECRET, INSTALLATION, PAGE, OTHER_LOGIN)]
     #[slow] Cluster: teams_serve_themselves_with_service_accounts = with_service_accounts,
-    #[pages(DEVELOPERS, INSTALLATION, PAGE)]
+    #[pages(FIRST_SECRET, INSTALLATION, PAGE)]
     #[slow] Cluster: teams_serve_themselves_with_approles = with_approles,
 }
 
 const PAGE: &str = "docs/many-teams.md";
+const OTHER_LOGIN: &str = "docs/service-account-login.md";
 const TEAMS: [&str; 3] = ["red", "red-pr", "blue"];
 const DENIED: &str = "permission denied";
 const WRONG_NAME: &str = "must start with your team's name";
@@ -91,9 +92,12 @@ async fn serve_themselves(bed: &Testbed, login: Login) -> Result<()> {
     result.and(remove_release(bed).await)
 }
 
-/// Runs a block as a whole, because the blocks have here-documents.
+fn commands(marker: &str) -> Result<String> {
+    block(if marker.ends_with(Login::ServiceAccount.suffix()) { OTHER_LOGIN } else { PAGE }, marker)
+}
+
 async fn follow(shell: &Shell, marker: &str) -> Result<String> {
-    shell.one(&format!("set -e\n{}", block(PAGE, marker)?)).await
+    shell.one(&format!("set -e\n{}", commands(marker)?)).await
 }
 
 async fn set_up_cluster(administrator: &Shell, login: Login) -> Result<()> {
@@ -119,7 +123,7 @@ fn for_team(commands: &str, name: &str) -> Result<String> {
 }
 
 async fn add_team(bed: &Testbed, administrator: &Shell, name: &'static str, login: Login) -> Result<Team> {
-    let commands = block(PAGE, &format!("team-{}", login.suffix()))?;
+    let commands = commands(&format!("team-{}", login.suffix()))?;
     administrator.one(&format!("set -e\n{}", for_team(&commands, name)?)).await?;
 
     let create_token = for_team(&block(PAGE, "team-token")?, name)?;
@@ -148,14 +152,13 @@ async fn start_applications(team: &Team, login: Login) -> Result<()> {
     let printed = follow(&team.developer, "application").await?;
     ensure!(printed.lines().any(|line| line == format!("production-of-{}", team.name)), "{printed}");
 
+    if login == Login::AppRole {
+        let role_id = follow(&team.developer, "role-id").await?;
+        team.pipeline.one(&format!("ROLE_ID={role_id}")).await?;
+    }
+
     for _push in 0..2 {
         follow(&team.pipeline, "preview").await?;
-
-        if login == Login::AppRole {
-            let role_id = follow(&team.developer, "role-id").await?;
-            team.pipeline.one(&format!("ROLE_ID={role_id}")).await?;
-            follow(&team.pipeline, "preview-approle").await?;
-        }
     }
 
     start_preview_application(team).await

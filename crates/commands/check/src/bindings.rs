@@ -27,7 +27,7 @@ pub(crate) fn configured(config: &Config) -> (Option<Rules>, Vec<Finding>) {
         Err(error) => return (None, vec![Finding::new(Group::Configuration, Level::Error, error.to_string())]),
     };
     let Some(files) = files else {
-        let text = "there are no bindings: every pod in a watched namespace may use any AppRole of the policy";
+        let text = "there are no bindings: every pod in a served namespace may use any AppRole of the policy";
         let warning = Finding::new(Group::Configuration, Level::Warning, text);
         return (
             Some(config.rules_without_bindings()),

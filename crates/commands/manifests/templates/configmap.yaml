@@ -26,7 +26,7 @@ data:
       {% endif %}
     kubernetes:
       {% if single_namespace %}
-      # A plain name: only this namespace is watched, and a Role in it is enough. Without enforced bindings, every pod
+      # A plain name: only this namespace is served, and a Role in it is enough. Without enforced bindings, every pod
       # in it may have every AppRole that the controller's Vault policy covers.
       {% else %}
       # A namespace, or ~ and a regular expression. A pattern needs bindings: docs/bindings.md.

@@ -10,7 +10,7 @@
 # `kubernetes-vault init approle --static-token --pki-mount pki` sets it up.
 # Needs a Secret `{{ tls_secret }}` with `vault-ca.crt`, the CA that signed Vault's certificate.
 {% elif profile == "external-ca" %}
-# Like production, with certificates from your own CA: docs/authentication.md creates them. Needs a Secret
+# Like production, with certificates from your own CA: docs/other-installations.md creates them. Needs a Secret
 # `{{ tls_secret }}` with `ca.crt`, `vault-ca.crt`, `metrics.crt`, `metrics.key`, `peer.crt` and `peer.key`.
 {% elif profile == "one-namespace" %}
 # One controller for the pods of its own namespace, with permissions only there: no ClusterRole.

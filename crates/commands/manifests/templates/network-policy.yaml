@@ -30,7 +30,7 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: {{ prometheus_namespace }}
     # Calls of running pods. A policy cannot select namespaces by a regular expression: the controller refuses pods that
-    # it does not watch.
+    # it does not serve.
     - ports:
         - port: 45680
       from:

@@ -1,7 +1,7 @@
 {# The rules here and in base/rbac.yaml must be those that `check` tests: tests/subjects/deploy/permissions.rs. #}
 {% if single_namespace %}
 {% set kind, name = "Role", "kubernetes-vault" %}
-# A Role, because one namespace is watched. The controller has permissions only there and in its own namespace.
+# A Role, because one namespace is served. The controller has permissions only there and in its own namespace.
 {% else %}
 {# Each installation in a cluster needs its own ClusterRole. #}
 {% set kind, name = "ClusterRole", "kubernetes-vault-" ~ namespace %}

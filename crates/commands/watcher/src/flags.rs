@@ -13,7 +13,7 @@ It finds the cluster and Vault as the command secrets does, and reads no value.
 The Helm chart installs it with watcher.enabled: see docs/watcher.md.
 
 Example:
-  kubernetes-vault watch --listen 127.0.0.1:9090 --namespaces shop,blog
+  kubernetes-vault watch --listen 127.0.0.1:9090 -n shop,blog
 
 Exit codes:
   0  it was stopped
@@ -25,13 +25,15 @@ pub struct Flags {
     /// Serve /metrics and the health probes at this address, such as :9090 or 127.0.0.1:9090.
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
     pub(super) listen: ListenAddr,
-    /// Watch the pods of these namespaces, separated by commas.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "all_namespaces")]
+    /// Check the pods of these namespaces, separated by commas [default: that of the context].
+    // The id is that of the global option, which this one replaces.
+    #[arg(id = "namespace", short, long = "namespaces", alias = "namespace", value_name = "NAMES")]
+    #[arg(value_delimiter = ',', conflicts_with = "all_namespaces")]
     namespaces: Vec<String>,
-    /// Watch the pods of all namespaces.
+    /// Check the pods of all namespaces.
     #[arg(short = 'A', long)]
     all_namespaces: bool,
-    /// Watch only the pods with these labels, such as app=web.
+    /// Check only the pods with these labels, such as app=web.
     #[arg(short = 'l', long, value_name = "SELECTOR")]
     pub(super) selector: Option<String>,
     /// Set vault-refresh on each pod whose sidecar has an older version of a KV secret or a static role. Needs the
@@ -71,12 +73,12 @@ impl Flags {
     }
 
     /// Returns at least one. `None` stands for all namespaces.
-    pub(super) fn scopes(&self, namespace: Option<&str>, of_context: &str) -> BTreeSet<Option<String>> {
+    pub(super) fn scopes(&self, of_context: &str) -> BTreeSet<Option<String>> {
         if self.all_namespaces {
             return [None].into();
         }
 
-        let mut names: BTreeSet<&str> = self.namespaces.iter().map(|name| name.trim()).chain(namespace).collect();
+        let mut names: BTreeSet<&str> = self.namespaces.iter().map(|name| name.trim()).collect();
         if names.is_empty() {
             names.insert(of_context);
         }

@@ -90,13 +90,13 @@ impl Error {
 }
 
 /// Runs until its future is dropped.
-async fn follow(flags: &Flags, namespace: Option<&str>, snapshots: watch::Sender<Snapshot>) -> Result<!, Error> {
+async fn follow(flags: &Flags, snapshots: watch::Sender<Snapshot>) -> Result<!, Error> {
     let session = Session::new(flags).await?;
     let cas = cluster_ca::read();
     let client = kubeconfig::client(&flags.kubeconfig, USER_AGENT).await?;
 
     let mut clusters = Vec::new();
-    for scope in flags.scopes(namespace, client.default_namespace()) {
+    for scope in flags.scopes(client.default_namespace()) {
         clusters.push((Cluster::new(&client, scope.as_deref(), flags.selector.as_deref())?, scope));
     }
 

@@ -23,7 +23,7 @@ const WATCHED_NAMESPACE: Label =
 const SERVER: Label = Label {
     name: "server",
     values: Values::Known(&[
-        ("cluster", "the API server has shown the pods of each watched namespace"),
+        ("cluster", "the API server has shown the pods of each of its namespaces"),
         ("vault", "Vault has accepted the watcher's token"),
     ]),
 };

@@ -15,7 +15,7 @@ struct WatcherEndpoints {
 
 /// # Errors
 /// The address cannot be used, or a setting is invalid.
-pub async fn run(flags: &Flags, namespace: Option<&str>, stop: CancellationToken) -> Result<(), Error> {
+pub async fn run(flags: &Flags, stop: CancellationToken) -> Result<(), Error> {
     let address = flags.listen;
     let listener = bind_configured(address).await.map_err(|error| Error::Listen(address, error))?;
     if let Ok(address) = listener.local_addr() {
@@ -29,7 +29,7 @@ pub async fn run(flags: &Flags, namespace: Option<&str>, stop: CancellationToken
     let routes = health_routes(endpoints.clone()).merge(metrics_routes(endpoints));
     tokio::select! {
         () = serve(listener, routes, Options::default(), stop) => Ok(()),
-        Err(error) = Box::pin(follow(flags, namespace, sender)) => Err(error),
+        Err(error) = Box::pin(follow(flags, sender)) => Err(error),
     }
 }
 

@@ -211,7 +211,7 @@ pub const KEYS: &[Key] = &[
          -hex 32`), or two during a rotation",
     ),
     key("raft.clusterName", Kind::Text, Fallback::Unset, "blue")
-        .new_key("distinguishes clusters that have the same secret, namespace and service"),
+        .new_key("distinguishes Raft groups that have the same secret, namespace and service"),
     key("raft.tls.certFile", Kind::Path, Fallback::Unset, "/etc/kubernetes-vault/peer.crt")
         .new_key(
             "this replica's certificate for connections between replicas, PEM, instead of `raft.secrets`; set all \
@@ -246,11 +246,11 @@ pub const KEYS: &[Key] = &[
     key("raft.electionMax", Kind::Duration, Fallback::Value("300ms"), "500ms")
         .new_key("the maximum election timeout. The leader stops delivering if no majority has answered for this long"),
     key("raft.deadServerGrace", Kind::Duration, Fallback::Value("10m"), "30m").new_key(
-        "how long a replica that stopped without leaving the cluster stays a voter, unless another one takes \
+        "how long a replica that stopped without leaving the Raft group stays a voter, unless another one takes \
                   over its vote",
     ),
     key("raft.leaveOnTerminate", Kind::Choice, Fallback::Value("auto"), "always").new_key(
-        "whether a replica that is stopped leaves the cluster: `auto` (if its storage is ephemeral), `always` or \
+        "whether a replica that is stopped leaves the Raft group: `auto` (if its storage is ephemeral), `always` or \
          `never`",
     ),
 ];

@@ -55,7 +55,7 @@ impl Proof {
             Self::None | Self::Invalid(TokenError::Unverifiable(_)) if !required => Ok(()),
             Self::None => Err(ProofError::NotProven(Problem::new(
                 "its binding or its identity volume requires a token, and the init container presents none",
-                "mount the volume of docs/authentication.md in the init container, and use its current image",
+                "mount the volume of docs/other-installations.md#manual-injection in the init container, and use its current image",
             ))),
             Self::Invalid(error) => Err(ProofError::NotProven(error.problem())),
         }
@@ -82,7 +82,7 @@ impl Proof {
 
 impl TokenError {
     pub fn problem(&self) -> Problem {
-        const MOUNT: &str = "mount a projected serviceAccountToken, as in docs/authentication.md";
+        const MOUNT: &str = "mount a projected serviceAccountToken, as in docs/other-installations.md#manual-injection";
 
         match self {
             Self::Expired => Problem::new(

@@ -91,7 +91,7 @@ impl FatalError {
                     "vault.tls.vaultCABackends has no fingerprint, so any server at Vault's address would get the \
                      controller's token. This one has the SHA-256 {found}"
                 ),
-                "compare it with your CA's, and set it as vault.tls.caFingerprint: docs/authentication.md. To accept the \
+                "compare it with your CA's, and set it as vault.tls.caFingerprint: docs/operations.md#vaults-ca. To accept the \
                  risk, set the environment variable ACCEPT_RISKS=any-server-gets-the-token",
             ),
             Self::PkiMount { key, mount, why } => Problem::new(

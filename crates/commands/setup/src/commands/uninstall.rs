@@ -178,7 +178,7 @@ fn in_vault(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
     let jwt_mount = file.jwt_mount();
     if !file.has_jwt_mount() {
         plan.notes.push(format!(
-            "Vault stays as it is, because others may use auth/{name}. See docs/other-installations.md, \"Uninstall\"."
+            "Vault stays as it is, because others may use auth/{name}. See docs/other-installations.md#uninstall."
         ));
         return Ok(());
     }

@@ -83,7 +83,7 @@ pub(crate) fn read(section: &Section<'_>, login: Option<&Login>, cx: &mut Contex
         if let Some(setting) = &cluster_name {
             cx.warn(
                 &setting.location,
-                "does not separate clusters if raft.tls is set: their CAs do. But keep it: the storage in raftDir \
+                "does not separate Raft groups if raft.tls is set: their CAs do. But keep it: the storage in raftDir \
                  records the name, and is refused if it changes",
             );
         }

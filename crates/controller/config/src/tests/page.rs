@@ -26,7 +26,7 @@ directory. The chart writes it, and takes more keys in its value `config`. **Go*
 const RULES: &str = r#"```
 
 This is enough for one replica, or for three that share a `vault.token`:
-[they derive a key from it](authentication.md#between-replicas).
+[they derive a key from it](operations.md#between-replicas).
 
 ## Syntax
 
@@ -44,7 +44,7 @@ This is enough for one replica, or for three that share a `vault.token`:
 - **Limits.** The file may have 1 MiB, and 32 levels of nesting. After aliases are expanded, it may have 10,000 keys and
   values with 128 KiB together. A regular expression may have 256 character classes. At most 50 errors and 50 warnings
   are shown.
-- **Changes** need a restart. The table says if the file or the object in Vault that a key names is read again. Invalid
+- **Changes** need a restart. Each key says if the file or the object in Vault that a key names is read again. Invalid
   new content is never used.
 - `raft.*` must be the same on all replicas, except for its files.
 "#;
@@ -130,9 +130,9 @@ fn page() -> String {
     let mut page = format!("{HEAD}{}{RULES}", minimal());
     for (section, about) in SECTIONS {
         let title = if section.is_empty() { "## General".to_owned() } else { format!("## `{section}`") };
-        write!(page, "\n{title}\n\n{about}\n\n| key | type | default | meaning |\n|---|---|---|---|\n").unwrap();
+        write!(page, "\n{title}\n\n{about}\n\n").unwrap();
         for key in KEYS.iter().filter(|key| section_of(key) == *section) {
-            page.push_str(&row(key));
+            page.push_str(&item(key));
         }
     }
 
@@ -143,8 +143,8 @@ fn section_of(key: &Key) -> &'static str {
     key.name.split('.').next().filter(|top| SECTIONS.iter().any(|(section, _)| section == top)).unwrap_or_default()
 }
 
-fn row(key: &Key) -> String {
-    let mark = if key.in_go_version { " **Go**" } else { "" };
+fn item(key: &Key) -> String {
+    let mark = if key.in_go_version { ", **Go**" } else { "" };
     let kind = match key.kind {
         Kind::Text => "string",
         Kind::Texts => "list of strings",
@@ -157,10 +157,11 @@ fn row(key: &Key) -> String {
     };
 
     let default = match key.default {
-        Fallback::Required => "**required**".to_owned(),
+        Fallback::Required => ", **required**".to_owned(),
         Fallback::Unset => String::new(),
-        Fallback::Value(value) => format!("`{value}`"),
-        Fallback::Words(words) => words.to_owned(),
+        Fallback::Value(value) => format!(", default `{value}`"),
+        Fallback::Words(words) if words.contains("required") => format!(", {words}"),
+        Fallback::Words(words) => format!(", default: {words}"),
     };
 
     let change = match key.change {
@@ -169,9 +170,12 @@ fn row(key: &Key) -> String {
         Change::Renewed => ". Read again from Vault",
     };
 
-    let needs_example = key.kind != Kind::Path && !matches!(key.default, Fallback::Value(_));
+    // The others have a default, or a plain name as their value.
+    let has_syntax =
+        matches!(key.kind, Kind::Texts | Kind::Duration | Kind::Listen) && key.name != "vault.tls.caFingerprint";
+    let needs_example = has_syntax && !matches!(key.default, Fallback::Value(_));
     let example = if needs_example { format!(". Example: `{}`", key.example) } else { String::new() };
-    format!("| `{}` | {kind} | {default} | {}{change}{example}{mark} |\n", key.name, key.meaning)
+    format!("- `{}` ({kind}{default}{mark}): {}{change}{example}.\n", key.name, key.meaning)
 }
 
 fn split(key: &Key) -> (&'static str, &'static str) {
@@ -248,12 +252,9 @@ fn page_is_up_to_date() {
     }
 
     let file = std::fs::read_to_string(path()).unwrap_or_default();
-    let differs = page().lines().zip(file.lines()).position(|(made, found)| made != found);
-    assert!(
-        page() == file,
-        "docs/configuration.md is out of date (first difference in line {:?}). To write it:\n    {COMMAND}",
-        differs.map(|line| line + 1)
-    );
+    // `make generate` wraps the lines afterwards.
+    let is_current = page().split_whitespace().eq(file.split_whitespace());
+    assert!(is_current, "docs/configuration.md is out of date. To write it:\n    {COMMAND}");
 }
 
 #[test]
@@ -272,7 +273,7 @@ fn the_example_of_every_key_loads() {
 
     for key in KEYS {
         assert!(tried.contains(&key.name), "{} is in no example", key.name);
-        assert!(!key.meaning.is_empty() && !key.meaning.contains(['|', '\n']), "{}", key.name);
+        assert!(!key.meaning.is_empty() && !key.meaning.contains('\n'), "{}", key.name);
     }
 }
 
@@ -350,5 +351,5 @@ fn defaults_match_the_page() {
     assert!(compared >= 15, "only {compared} defaults were compared");
 
     let Limits { in_flight, .. } = Limits::default();
-    assert!(page().contains(&format!("| `limits.inFlight` | number | `{in_flight}` |")));
+    assert!(page().contains(&format!("`limits.inFlight` (number, default `{in_flight}`)")));
 }

@@ -75,7 +75,7 @@ fn certificates_override_secrets_and_token() {
     let warning = only_warning(&yaml);
     assert!(warning.starts_with("raft.secrets (line 8) is not used") && warning.contains("raft.tls"), "{warning}");
     let warning = only_warning(&with_raft(&format!("{FILES}, clusterName: blue")));
-    assert!(warning.starts_with("raft.clusterName (line 8) does not separate clusters"), "{warning}");
+    assert!(warning.starts_with("raft.clusterName (line 8) does not separate Raft groups"), "{warning}");
     assert!(warning.contains("But keep it"), "without it the storage would be another cluster's: {warning}");
 }
 

@@ -123,7 +123,7 @@ impl TlsPodClient {
             Ok(Err(error)) => Err(DialError::Rejected(Problem::new(
                 format!("it closed the connection after the handshake ({})", with_causes(&error)),
                 "its log says why: its ca.crt is from another CA, its token's audience names another controller, or the \
-                 controller's certificate does not have the expected URI (docs/authentication.md)",
+                 controller's certificate does not have the expected URI (docs/operations.md#between-replicas)",
             ))),
             Err(_) => Err(DialError::Unreachable(format!("{}: no proof within {PROOF_LIMIT:?}", connection.peer()))),
         }

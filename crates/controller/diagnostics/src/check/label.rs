@@ -9,8 +9,7 @@ use super::requested_roles::named;
 use crate::explain::Label;
 use crate::remedies::{INSTALL_POLICIES, check_command};
 
-const WITHOUT_API: &str =
-    "use Kubernetes 1.36, or the Kustomize component deploy/components/injection (docs/annotations.md)";
+const WITHOUT_API: &str = "use Kubernetes 1.36, or the Kustomize component deploy/components/injection (docs/other-installations.md#older-clusters)";
 
 /// The API server's answer to a dry run of a pod with the label.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,7 +130,7 @@ impl Policies {
             DryRun::Accepted(_) => {
                 let cause = format!("no mutating policy changes labelled pods in {namespace}");
                 let remedy = format!(
-                    "to use the label vault-approle, run a controller (controller.enabled) that watches this namespace, \
+                    "to use the label vault-approle, run a controller (controller.enabled) that serves this namespace, \
                      and {INSTALL_POLICIES}"
                 );
                 self.missing(self.has_unchanged_pods(), cause, &remedy)

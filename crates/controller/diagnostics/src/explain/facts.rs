@@ -53,7 +53,7 @@ pub fn facts(known: &Facts<'_>, now: Timestamp) -> Vec<Fact> {
         Found::Unreadable(cause) => add("pod", format!("not readable: {cause}")),
     }
 
-    add("namespace", if known.watched { "watched" } else { "not watched (kubernetes.watchNamespace)" }.to_owned());
+    add("namespace", if known.watched { "served" } else { "not served (kubernetes.watchNamespace)" }.to_owned());
     if let Some(failure) = &known.ca_failure {
         add("caConfigMap", failure.problem.cause().to_owned());
     }
@@ -194,7 +194,7 @@ fn of_attempt(attempt: &Attempt, now: Timestamp) -> String {
 
 fn of_replica(replica: &Replica) -> String {
     match replica {
-        Replica::Forming(_) => "in no cluster yet".to_owned(),
+        Replica::Forming(_) => "in no Raft group yet".to_owned(),
         Replica::Leaderless => "knows no leader".to_owned(),
         Replica::WithoutQuorum => "was elected, but has no quorum".to_owned(),
         Replica::Leads => "is the leader".to_owned(),

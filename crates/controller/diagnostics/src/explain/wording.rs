@@ -121,10 +121,10 @@ impl Conclusion {
                 )
             }
             Self::NoCluster(reasons) => format!(
-                "{name} waits, because this replica is in no cluster yet{}.",
+                "{name} waits, because this replica is in no Raft group yet{}.",
                 after_colon(reasons.first().map(String::as_str))
             ),
-            Self::NoLeader => format!("{name} waits, because the cluster has no leader."),
+            Self::NoLeader => format!("{name} waits, because the Raft group has no leader."),
             Self::NoQuorum => {
                 format!("{name} waits, because the leader has lost its quorum: most voters do not answer it.")
             }
@@ -210,7 +210,7 @@ impl Conclusion {
         match self {
             Self::NotFound => say(&["Look for it: kubectl get pods --all-namespaces."]),
             Self::NotWatched => say(&[
-                "Add the namespace to kubernetes.watchNamespace, or create the pod in a watched namespace. For several \
+                "Add the namespace to kubernetes.watchNamespace, or create the pod in a served namespace. For several \
                  namespaces, use \"~\" and a regular expression.",
             ]),
             Self::NotAnnotated => vec![format!(
@@ -247,13 +247,11 @@ impl Conclusion {
             Self::InitFailed(code) => say(&[exit_code_advice(*code)]),
             Self::NoCluster(reasons) => {
                 let mut all: Vec<String> = reasons.iter().skip(1).cloned().collect();
-                all.push(
-                    "See kubernetes-vault status, and \"While a cluster forms\" in docs/operations.md.".to_owned(),
-                );
+                all.push("See kubernetes-vault status, and docs/operations.md#while-the-group-forms.".to_owned());
                 all
             }
             Self::NoLeader | Self::NoQuorum => say(&[
-                "Bring the other replicas back. If most are lost permanently, see \"Lost quorum\" in docs/operations.md.",
+                "Bring the other replicas back. If most are lost permanently, see docs/operations.md#lost-quorum.",
             ]),
             Self::RefusedForGood(cause) => remedy_of(cause.as_ref())
                 .into_iter()
@@ -324,7 +322,7 @@ fn exit_code_advice(code: i32) -> &'static str {
         }
         5 => "Another process listens on port 50000: another pod with hostNetwork on that node, or a sidecar.",
         6 => "Compare VAULT_ROLE_ID with the role_id of the AppRole that the annotation names.",
-        7 => "Correct the volume at IDENTITY_PATH: see docs/authentication.md.",
+        7 => "Correct the volume at IDENTITY_PATH: see docs/bindings.md#authentication.",
         _ => "The init container's log says why.",
     }
 }

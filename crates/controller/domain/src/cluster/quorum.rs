@@ -105,7 +105,7 @@ impl fmt::Display for Missing {
             Self::KnowsLeader(peer) => write!(f, "peer {peer} knows a leader"),
             Self::LaterConfiguration(peer, at) => write!(f, "peer {peer} has a later configuration ({at})"),
             Self::LaterEpoch(peer, epoch) => write!(f, "peer {peer} knows a later epoch ({})", epoch.0),
-            Self::OtherCluster(peer, cluster) => write!(f, "peer {peer} belongs to another cluster ({cluster})"),
+            Self::OtherCluster(peer, cluster) => write!(f, "peer {peer} belongs to another Raft group ({cluster})"),
             Self::NoLog(peer) => write!(f, "peer {peer} does not report its last log entry"),
             Self::Unaccounted(node, member) => {
                 write!(f, "voter {node}, last at {}, does not answer, and its pod is not proven gone", member.address)

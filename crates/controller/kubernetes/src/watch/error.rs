@@ -78,7 +78,7 @@ impl WatchError {
     pub(super) fn remedy(&self) -> &'static str {
         match self {
             Self::Status { code: 403, .. } => {
-                " (the service account needs list and watch on pods: a ClusterRole, or a Role where one namespace is watched)"
+                " (the service account needs list and watch on pods: a ClusterRole, or a Role where one namespace is served)"
             }
             Self::Status { code: 401, .. } => " (is the service account's token mounted and valid?)",
             _ => "",

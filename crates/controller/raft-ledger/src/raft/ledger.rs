@@ -53,7 +53,7 @@ impl RaftLedger {
 #[async_trait]
 impl LedgerPort for RaftLedger {
     async fn propose(&self, command: Command) -> Result<Reply, LedgerError> {
-        let Some(running) = self.running() else { return Err(LedgerError("there is no cluster yet".into())) };
+        let Some(running) = self.running() else { return Err(LedgerError("there is no Raft group yet".into())) };
         let _permit = self.proposals.acquire().await;
         let fact = matches!(command, Command::Outcome(_));
         let proposed = async {

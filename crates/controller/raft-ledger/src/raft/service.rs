@@ -340,7 +340,7 @@ impl Service {
         let formed =
             reform::with_single_voter(&self.options.store, running.identity, member).await.map_err(Error::Storage);
         if let Some(PendingRecovery { answer, recovery }) = pending {
-            tracing::warn!(done = formed.is_ok(), "an operator requested a recovery of the cluster");
+            tracing::warn!(done = formed.is_ok(), "an operator requested a recovery of the Raft group");
             let _ = answer
                 .send(formed.as_ref().map(|_| recovery).map_err(|error| RecoverError::Storage(with_causes(error))));
         }

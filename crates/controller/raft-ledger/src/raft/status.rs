@@ -13,9 +13,9 @@ use domain::membership::Member;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
-    #[error("this replica is not in a cluster yet: {}", .0.join("; "))]
+    #[error("this replica is not in a Raft group yet: {}", .0.join("; "))]
     NoCluster(Vec<String>),
-    #[error("this replica has not caught up with its cluster yet")]
+    #[error("this replica has not caught up with its Raft group yet")]
     Behind,
 }
 

@@ -62,7 +62,9 @@ pub enum MarkerError {
         Format::NEWEST
     )]
     Newer { found: u32 },
-    #[error("the cluster has the format {0}, which this version does not know: run the version of the other replicas")]
+    #[error(
+        "the Raft group has the format {0}, which this version does not know: run the version of the other replicas"
+    )]
     NewerCluster(Format),
     #[error(
         "the storage in raftDir has records but no marker: it belongs to another program, or it is damaged; set \

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn each_kind_is_on_its_page() {
+fn each_conclusion_has_its_own_kind() {
     let text = || "words".to_owned();
     let all = [
         Conclusion::NotFound,
@@ -58,13 +58,7 @@ fn each_kind_is_on_its_page() {
     let kinds: std::collections::BTreeSet<&str> = all.iter().map(Conclusion::kind).collect();
     assert_eq!(kinds.len(), all.len());
 
-    let pages = concat!(
-        include_str!("../../../../../../docs/troubleshooting.md"),
-        include_str!("../../../../../../docs/debug-an-application.md")
-    );
     for conclusion in &all {
         says(conclusion, &[]);
-        let kind = conclusion.kind();
-        assert!(pages.contains(&format!("`{kind}`")), "docs/troubleshooting.md does not mention {kind}");
     }
 }

@@ -113,7 +113,7 @@ impl fmt::Display for Reason {
             }
             Self::Unlisted { peer, error, pod } => write!(
                 f,
-                "replica {peer} is not among the endpoints of the service and does not answer: {error}; {pod}, so it may have a cluster: correct its labels or the service's selector, or delete it"
+                "replica {peer} is not among the endpoints of the service and does not answer: {error}; {pod}, so it may have a Raft group: correct its labels or the service's selector, or delete it"
             ),
             Self::OtherList { peer, list: Some(list), own_len } => {
                 write!(f, "peer {peer} has a different list of peers ({} entries instead of {own_len})", list.len())
@@ -121,23 +121,23 @@ impl fmt::Display for Reason {
             Self::OtherList { peer, list: None, .. } => write!(f, "peer {peer} is not in its own list of peers yet"),
             Self::Held { peer } => write!(f, "peer {peer} has made a promise to a node that is not in its list"),
             Self::Promised { to } => write!(f, "this node has made a promise to peer {to} with an earlier list"),
-            Self::Initialising { peer } => write!(f, "peer {peer} is initialising a cluster"),
+            Self::Initialising { peer } => write!(f, "peer {peer} is initialising a Raft group"),
             Self::PeerRemembers { peer, cluster, ever_voter: true } => write!(
                 f,
-                "peer {peer} was a voter of cluster {cluster}, and no member of that cluster answers: if its other voters are lost, run `kubernetes-vault recover` on this peer"
+                "peer {peer} was a voter of Raft group {cluster}, and no member of that Raft group answers: if its other voters are lost, run `kubernetes-vault recover` on this peer"
             ),
             Self::PeerRemembers { peer, cluster, ever_voter: false } => {
-                write!(f, "peer {peer} remembers cluster {cluster} and must start over first")
+                write!(f, "peer {peer} remembers Raft group {cluster} and must start over first")
             }
             Self::NoIdentity { first } => write!(
                 f,
                 "without an identity for peers only one replica can run, and {first} has precedence over this one: set raft.secrets, or raft.tls, on all replicas"
             ),
-            Self::LeftToSmallest { peer } => write!(f, "all peers agree; {peer} initialises the cluster"),
-            Self::NoMemberAnswers { cluster } => write!(f, "no member of cluster {cluster} answers"),
+            Self::LeftToSmallest { peer } => write!(f, "all peers agree; {peer} initialises the Raft group"),
+            Self::NoMemberAnswers { cluster } => write!(f, "no member of Raft group {cluster} answers"),
             Self::VoterMayReturn { cluster } => write!(
                 f,
-                "no peer knows a voter of cluster {cluster}, but a voter may return, because storage outlives the pods: if all voters are lost, empty this node's raftDir"
+                "no peer knows a voter of Raft group {cluster}, but a voter may return, because storage outlives the pods: if all voters are lost, empty this node's raftDir"
             ),
         }
     }

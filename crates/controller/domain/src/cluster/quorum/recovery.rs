@@ -33,7 +33,7 @@ pub struct AnsweringPeer {
 /// Why `recover` does nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoverError {
-    #[error("the cluster has a leader; there is nothing to recover")]
+    #[error("the Raft group has a leader; there is nothing to recover")]
     Leader,
     #[error("no fresh list of peers names this node; read the peers first")]
     NoList,
@@ -52,7 +52,7 @@ pub enum RecoverError {
     QuorumPossible(String),
     /// The voters that may be running are a quorum without this node.
     #[error(
-        "this node may be cut off from a working cluster: the voters that do not answer could be a quorum, and it is unknown \
+        "this node may be cut off from a working Raft group: the voters that do not answer could be a quorum, and it is unknown \
          whether they run. If they are permanently lost, name them: recover --yes {0}"
     )]
     CutOff(String),

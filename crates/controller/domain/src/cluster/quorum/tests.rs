@@ -227,7 +227,7 @@ fn a_peer_with_newer_state_blocks() {
     assert!(with(node_state(1, false), log(2, 9, 1)).contains("later epoch"));
 
     let other = NodeState::Member { cluster: ClusterId(8), epoch: Epoch(0), ever_voter: true, leader: false };
-    assert!(with(other, log(2, 9, 1)).contains("another cluster"));
+    assert!(with(other, log(2, 9, 1)).contains("another Raft group"));
 }
 
 #[test]

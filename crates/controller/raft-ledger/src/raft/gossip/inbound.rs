@@ -106,7 +106,7 @@ impl Inbound {
             Err(ConnectionError::Protocol(why @ ProtocolError::OtherCluster(other))) => {
                 let own = self.me.cluster_ref.cluster;
                 let what = format!(
-                    "several clusters are behind this service, that peer is in {other} and this replica in {own}; \
+                    "several Raft groups are behind this service, that peer is in {other} and this replica in {own}; \
                      {SEVERAL_CLUSTERS_REMEDY}"
                 );
                 self.peer_listener.log_refusal(from, why.label(), &what);

@@ -45,9 +45,9 @@ pub(super) enum Payload {
 /// Why a connection was closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ProtocolError {
-    #[error("it belongs to another cluster ({0})")]
+    #[error("it belongs to another Raft group ({0})")]
     OtherCluster(ClusterId),
-    #[error("it belongs to another epoch of this cluster")]
+    #[error("it belongs to another epoch of this Raft group")]
     OtherEpoch,
     #[error("it sends packets of another node")]
     WrongSource,

@@ -63,11 +63,11 @@ async fn upgrade(running: &Running) {
     let format = Format::NEWEST;
 
     match timeout(PROPOSE_LIMIT, running.propose(Command::Upgrade(format))).await {
-        Ok(Ok(_)) => tracing::info!(%format, "the cluster now has the newest format"),
+        Ok(Ok(_)) => tracing::info!(%format, "the Raft group now has the newest format"),
         Ok(Err(cause)) => {
-            tracing::debug!(cause = cause.to_string(), "cannot upgrade the cluster's format");
+            tracing::debug!(cause = cause.to_string(), "cannot upgrade the Raft group's format");
             sleep(UPGRADE_RETRY).await;
         }
-        Err(_) => tracing::info!("cannot upgrade the cluster's format: a majority does not answer in time"),
+        Err(_) => tracing::info!("cannot upgrade the Raft group's format: a majority does not answer in time"),
     }
 }

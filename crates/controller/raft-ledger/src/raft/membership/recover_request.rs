@@ -9,7 +9,7 @@ use domain::quorum::Recovery;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    #[error("this node is not in a cluster")]
+    #[error("this node is not in a Raft group")]
     NoCluster,
     #[error("this node has no log")]
     NoLog,

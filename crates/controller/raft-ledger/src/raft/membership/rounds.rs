@@ -179,12 +179,12 @@ impl Rounds {
         let mut lines: Vec<String> = ruling.reasons.iter().map(ToString::to_string).collect();
         let has_lasted = self.conflict.has_lasted(&ruling.decision);
         match &ruling.decision {
-            Decision::Conflict { .. } if !has_lasted => lines.push("they do not agree on a cluster yet".to_owned()),
+            Decision::Conflict { .. } if !has_lasted => lines.push("they do not agree on a Raft group yet".to_owned()),
             Decision::Conflict { clusters } => {
                 let each: Vec<String> = clusters.iter().map(|cluster| with_members(*cluster, round)).collect();
                 let each = each.join("; ");
                 lines.push(format!(
-                    "several clusters are behind this service ({each}): joining none, and {SEVERAL_CLUSTERS_REMEDY}"
+                    "several Raft groups are behind this service ({each}): joining none, and {SEVERAL_CLUSTERS_REMEDY}"
                 ));
             }
             Decision::Wait => {}

@@ -42,7 +42,7 @@ pub(crate) async fn leave(ledger: &RaftLedger, formed_again_at: &Mutex<Option<In
             if let Some(running) = running
                 && running.request_leave().await
             {
-                tracing::info!("this replica has left its cluster");
+                tracing::info!("this replica has left its Raft group");
                 return;
             }
 

@@ -34,7 +34,7 @@ const LOST_AFTER: Duration = Duration::from_secs(2);
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
 /// Logged when a node of an old epoch starts over.
-const NEW_EPOCH: &str = "the cluster was formed again without this node: joining it as a new node";
+const NEW_EPOCH: &str = "the Raft group was formed again without this node: joining it as a new node";
 
 /// Why a node stops taking part in its cluster.
 pub(crate) enum ExitReason {
@@ -205,7 +205,7 @@ impl MembershipTask {
 
         match &found.ruling.decision {
             Decision::StartOver { cluster } if !self.has_unlisted_voter(&found).await => {
-                tracing::warn!(%cluster, "no voter of the remembered cluster is left: starting over as a new node");
+                tracing::warn!(%cluster, "no voter of the remembered Raft group is left: starting over as a new node");
                 return Some(ExitReason::StartOver);
             }
             Decision::Join { epoch, .. } if *epoch > self.running.identity.epoch => {
@@ -221,13 +221,13 @@ impl MembershipTask {
 
         match self.verdict(found).await? {
             Verdict::Reform(Epoch(epoch)) => {
-                tracing::warn!(epoch, "all other voters have lost their storage: forming the cluster again");
+                tracing::warn!(epoch, "all other voters have lost their storage: forming the Raft group again");
                 Some(ExitReason::Reform(None))
             }
             Verdict::Blocked(missing) => {
                 let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
                 self.missing
-                    .log("a majority of voters is lost, and this cluster cannot recover by itself yet", &missing);
+                    .log("a majority of voters is lost, and this Raft group cannot recover by itself yet", &missing);
                 None
             }
             Verdict::Follow { node, .. } => {
@@ -297,7 +297,7 @@ impl MembershipTask {
     /// If this node leads without a quorum, stops its heartbeats, so that `survivor` notices that there is no leader.
     async fn yield_to(&self, survivor: NodeId) {
         let Some(term) = self.running.leads_in().filter(|term| !self.running.has_handed_over(*term)) else { return };
-        tracing::info!(%survivor, "the quorum is lost, and another survivor forms the cluster again: handing over");
+        tracing::info!(%survivor, "the quorum is lost, and another survivor forms the Raft group again: handing over");
         // FENCING: as in every transfer, the lease ends first.
         self.running.give_up_lease(term);
         // An error means that Raft has stopped, which `watch_raft` reports.

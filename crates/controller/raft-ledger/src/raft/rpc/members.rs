@@ -25,7 +25,7 @@ pub enum AskError {
     /// The member's own words.
     #[error("{0}")]
     Unable(String),
-    #[error("{0} is no longer node {1} of this cluster")]
+    #[error("{0} is no longer node {1} of this Raft group")]
     AnotherNode(SocketAddr, NodeId),
     #[error("the answer does not match the request")]
     Unexpected,

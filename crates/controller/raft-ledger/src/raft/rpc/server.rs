@@ -182,7 +182,11 @@ impl Server {
             match response {
                 Response::Misdirected { .. } => {
                     self.counts.misdirected.fetch_add(1, Ordering::Relaxed);
-                    self.peer_listener.log_refusal(from, "misdirected", "a frame for another cluster, epoch or node");
+                    self.peer_listener.log_refusal(
+                        from,
+                        "misdirected",
+                        "a frame for another Raft group, epoch or node",
+                    );
                     return Ok(());
                 }
                 Response::NotMember { .. } => {
@@ -190,7 +194,7 @@ impl Server {
                     self.peer_listener.log_refusal(
                         from,
                         "not_member",
-                        "a frame of a node that is not a member of this cluster",
+                        "a frame of a node that is not a member of this Raft group",
                     );
 
                     return Ok(());

@@ -46,11 +46,11 @@ impl Service {
                             self.links(cluster, epoch).ask(leader, MemberRequest::Present(member.clone())).await;
                         let Err(why) = asked else {
                             self.mark(cluster, epoch).await?;
-                            tracing::info!(%cluster, "joining the cluster");
+                            tracing::info!(%cluster, "joining the Raft group");
                             return Ok((self.start(cluster, epoch, true).await?, Some(member)));
                         };
 
-                        let why = format!("cluster {cluster} has not accepted this node yet: {}", with_causes(&why));
+                        let why = format!("Raft group {cluster} has not accepted this node yet: {}", with_causes(&why));
                         let reasons = found.ruling.reasons.iter().map(ToString::to_string);
                         rounds.log(&reasons.chain([why]).collect::<Vec<_>>());
                     }
@@ -75,7 +75,7 @@ impl Service {
     /// Starts a cluster with this node alone. Others can join once the marker is written.
     async fn initialise(&mut self, member: Member) -> Result<Arc<Running>, Error> {
         let cluster = ClusterId(self.options.random.next_u64());
-        tracing::info!(%cluster, "initialising a new cluster");
+        tracing::info!(%cluster, "initialising a new Raft group");
 
         let running = self.start(cluster, Epoch(0), false).await?;
         running.mark_as_voter(&self.options.store).await.map_err(Error::Storage)?;

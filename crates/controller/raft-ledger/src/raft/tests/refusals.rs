@@ -123,7 +123,7 @@ async fn newcomer_names_the_cluster_it_waits_for() {
     sim.kill_and_wipe(newcomer);
     sim.start(newcomer).await;
 
-    let names = |line: &str| line.contains(&format!("cluster {cluster} has not accepted this node yet"));
+    let names = |line: &str| line.contains(&format!("Raft group {cluster} has not accepted this node yet"));
     let is_named = |sim: &Simulation| sim.replicas[&newcomer].handle.forming().iter().any(|line| names(line));
     sim.until("it names the cluster", is_named).await;
     assert!(names(&sim.replicas[&newcomer].handle.ready().unwrap_err().to_string()));

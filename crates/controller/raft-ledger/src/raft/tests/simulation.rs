@@ -329,7 +329,7 @@ impl Simulation {
     fn describe(&self) -> String {
         let describe = |(n, replica): (&u8, &Replica)| match replica.running() {
             Some(running) => format!("{n}: {}; {}", running.metrics(), replica.task.is_finished()),
-            None => format!("{n}: in no cluster, finished {}", replica.task.is_finished()),
+            None => format!("{n}: in no Raft group, finished {}", replica.task.is_finished()),
         };
         self.replicas.iter().map(describe).collect::<Vec<_>>().join("\n")
     }

@@ -224,6 +224,6 @@ async fn replica_stops_at_an_unknown_format() {
 
     assert!(sim.ledger(1).propose(Command::Upgrade(Format(99))).await.is_err());
     let error = with_causes(&sim.end(1).await.unwrap_err());
-    assert!(error.contains("the cluster has the format 99, which this version does not know"), "{error}");
+    assert!(error.contains("the Raft group has the format 99, which this version does not know"), "{error}");
     assert_eq!(marker_format(&sim, 1), Format::V2);
 }
