@@ -5,6 +5,7 @@
 #     start-preview.sh TEAM--pr-7 [ROLE_ID]
 #
 # ROLE_ID is that of the AppRole TEAM--previews. The service account login needs none.
+# If the team has a groupPrefix, export it as GROUP_PREFIX.
 set -eu
 preview=${1:?name the namespace, such as red--pr-7}
 team=${preview%%--*}
@@ -19,7 +20,7 @@ metadata:
 END
 
 kubectl -n "$preview" auth can-i create pods ||
-    kubectl -n "$preview" create rolebinding previews --clusterrole=edit --group="previews:$team"
+    kubectl -n "$preview" create rolebinding previews --clusterrole=edit --group="${GROUP_PREFIX:-}previews:$team"
 
 if [ -n "${2:-}" ]; then
     kubectl create configmap kubernetes-vault-role-ids --from-literal="$team--previews=$2" --dry-run=client -o yaml |

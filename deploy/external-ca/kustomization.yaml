@@ -1,7 +1,7 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
 #   kubectl apply -k deploy/external-ca
 #
-# Like production, with certificates from your own CA: docs/authentication.md creates them. Needs a Secret
+# Like production, with certificates from your own CA: docs/other-installations.md creates them. Needs a Secret
 # `kubernetes-vault-tls` with `ca.crt`, `vault-ca.crt`, `metrics.crt`, `metrics.key`, `peer.crt` and `peer.key`.
 # Needs a Secret `kubernetes-vault` in kubernetes-vault with the keys `addr` and `token`.
 # Needs a ConfigMap `kubernetes-vault-bindings`, which says which pods may have which AppRoles: docs/bindings.md.

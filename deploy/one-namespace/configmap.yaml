@@ -17,7 +17,7 @@ data:
       # How long an init container may take to unwrap its secret_id.
       wrappingTTL: 60s
     kubernetes:
-      # A plain name: only this namespace is watched, and a Role in it is enough. Without enforced bindings, every pod
+      # A plain name: only this namespace is served, and a Role in it is enough. Without enforced bindings, every pod
       # in it may have every AppRole that the controller's Vault policy covers.
       watchNamespace: $POD_NAMESPACE
       serviceNamespace: $POD_NAMESPACE

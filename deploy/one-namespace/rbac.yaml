@@ -1,5 +1,5 @@
 # Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md
-# A Role, because one namespace is watched. The controller has permissions only there and in its own namespace.
+# A Role, because one namespace is served. The controller has permissions only there and in its own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

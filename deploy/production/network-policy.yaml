@@ -31,7 +31,7 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
     # Calls of running pods. A policy cannot select namespaces by a regular expression: the controller refuses pods that
-    # it does not watch.
+    # it does not serve.
     - ports:
         - port: 45680
       from:

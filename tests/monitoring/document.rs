@@ -23,9 +23,16 @@ Start with `oldest_waiting_pod_seconds`: near 0, no pod waits for a `secret_id`.
   the maximum of gauges that describe the Raft group.
 - Series with a fixed list of label values start at zero, so that an alert does not miss the first event. Others appear
   with their first event. A response stays under 72 KiB: peers and AppRoles beyond that are counted together.
-- **Go** marks metrics that the Go version has, too, with the same name, type, labels and meaning.
 - A label's values are listed only at the first metric that has the label.
 - [The watcher](watcher.md) serves only the metrics of its own section. Its response grows with the number of workloads.
+";
+
+const OF_GO: &str = "
+## The metrics of the Go version
+
+These keep their types, labels and meanings, which their `HELP` lines describe. Their label `approle` is `unknown` until Vault
+has issued a `secret_id` for that AppRole, and beyond about 75 AppRoles.
+
 ";
 
 fn title(section: Section) -> &'static str {
@@ -43,7 +50,7 @@ fn title(section: Section) -> &'static str {
 fn render(descriptions: &[Description]) -> String {
     let mut page = HEAD.to_owned();
     let mut sections: BTreeMap<Section, Vec<&Description>> = BTreeMap::new();
-    for one in descriptions {
+    for one in descriptions.iter().filter(|one| !one.in_go_version) {
         sections.entry(one.section).or_default().push(one);
     }
 
@@ -52,15 +59,15 @@ fn render(descriptions: &[Description]) -> String {
         let mut explained: Vec<Label> = Vec::new();
         for one in metrics {
             let labels: Vec<String> = one.labels.iter().map(|label| format!(", `{}`", label.name)).collect();
-            let go = if one.in_go_version { ", **Go**" } else { "" };
             let values: String =
                 one.labels.iter().filter(|label| !explained.contains(label)).map(value_lines).collect();
-            writeln!(page, "- `{}` ({}{}{go}): {}{values}", one.name, one.kind, labels.concat(), one.help).unwrap();
+            writeln!(page, "- `{}` ({}{}): {}{values}", one.name, one.kind, labels.concat(), one.help).unwrap();
             explained.extend(one.labels);
         }
     }
 
-    page
+    let of_go = descriptions.iter().filter(|one| one.in_go_version).map(|one| format!("`{}`", one.name));
+    format!("{page}{OF_GO}{}.\n", of_go.collect::<Vec<_>>().join(", "))
 }
 
 fn value_lines(label: &Label) -> String {

@@ -78,9 +78,9 @@ validations:
       string(variables.annotations[?'pod.boostport.com/vault-error'].orValue('')) + '. See docs/annotations.md'
   - expression: variables.watched || variables.hasInitContainer && !variables.hasOurAudience
     messageExpression: |-
-      'kubernetes-vault did not add its init container, or will not serve this pod: this installation does not watch ' +
+      'kubernetes-vault did not add its init container, or will not serve this pod: this installation does not serve ' +
       'the namespace ' + request.namespace + '. Add it to watchNamespace, or enable injection in the installation ' +
-      'that watches it. See docs/annotations.md'
+      'that serves it. See docs/annotations.md'
   - expression: "!variables.watched || size(variables.unknownAnnotations) == 0"
     messageExpression: |-
       'The annotation ' + string(variables.unknownAnnotations[?0].orValue('')) + ' is unknown: after ' +
@@ -93,7 +93,7 @@ validations:
     messageExpression: |-
       'kubernetes-vault did not add its init container, because its MutatingAdmissionPolicy is not active. Install it ' +
       'with ' + (variables.label == 'vault-role' ? 'serviceAccountLogin.enabled=true' : 'injection.enabled=true or --injection') +
-      '. Before Kubernetes 1.36, use the Kustomize component. See docs/annotations.md'
+      '. Before Kubernetes 1.36, use the Kustomize component. See docs/other-installations.md#older-clusters'
   - expression: variables.label == 'vault-role' || 'pod.boostport.com/vault-approle' in variables.annotations
     message: >-
       A pod with its own init container also needs pod.boostport.com/vault-approle as an annotation: add it. See

@@ -271,7 +271,7 @@ groups:
           severity: warning
         annotations:
           summary: A voter of kubernetes-vault does not answer the leader.
-          description: Only {{ $value }} voters in {{ $labels.namespace }} answer. Until the others are back, the cluster tolerates fewer failures. `kubernetes-vault status` on the leader names them.
+          description: Only {{ $value }} voters in {{ $labels.namespace }} answer. Until the others are back, the Raft group tolerates fewer failures. `kubernetes-vault status` on the leader names them.
           runbook_url: docs/runbooks.md#kubernetesvaultreplicamissing
 
       - alert: KubernetesVaultReplicaNotScraped
@@ -282,7 +282,7 @@ groups:
           severity: warning
         annotations:
           summary: Prometheus does not scrape all replicas of kubernetes-vault.
-          description: Prometheus scrapes only {{ $value }} replicas in {{ $labels.namespace }}, but the cluster has more. Alerts do not cover the missing ones.
+          description: Prometheus scrapes only {{ $value }} replicas in {{ $labels.namespace }}, but the Raft group has more. Alerts do not cover the missing ones.
           runbook_url: docs/runbooks.md#kubernetesvaultreplicanotscraped
 
       - alert: KubernetesVaultReplicaNotReady
@@ -293,7 +293,7 @@ groups:
           severity: warning
         annotations:
           summary: A replica of kubernetes-vault is not ready.
-          description: '{{ $labels.instance }} runs but cannot do its work. It is in no cluster, has not caught up, or its watch is not up to date. /readyz gives the reason.'
+          description: '{{ $labels.instance }} runs but cannot do its work. It is in no Raft group, has not caught up, or its watch is not up to date. /readyz gives the reason.'
           runbook_url: docs/runbooks.md#kubernetesvaultreplicanotready
 
       - alert: KubernetesVaultReplicaLagging
@@ -327,8 +327,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Two clusters of kubernetes-vault are behind one Service.
-          description: Replicas in {{ $labels.namespace }} belong to different clusters. Both clusters deliver, and neither knows what the other has delivered.
+          summary: Two Raft groups of kubernetes-vault are behind one Service.
+          description: Replicas in {{ $labels.namespace }} belong to different Raft groups. Both Raft groups deliver, and neither knows what the other has delivered.
           runbook_url: docs/runbooks.md#kubernetesvaulttwoclusters
 
       - alert: KubernetesVaultPeersRefused

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use super::error::Error;
 
 /// The first line of every generated file. It must not change, or files of earlier versions would not be overwritten.
-pub(super) const GENERATED_HEADER: &str = "# Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/other-installations.md";
+pub(super) const GENERATED_HEADER: &str =
+    "# Made by `kubernetes-vault manifests`. To change it, use its flags or an overlay of your own: docs/install.md";
 
 pub(super) struct File {
     /// Relative to the output directory.

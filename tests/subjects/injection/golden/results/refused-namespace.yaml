@@ -1,2 +1,2 @@
 refused: |-
-  kubernetes-vault did not add its init container, or will not serve this pod: this installation does not watch the namespace unwatched. Add it to watchNamespace, or enable injection in the installation that watches it. See docs/annotations.md
+  kubernetes-vault did not add its init container, or will not serve this pod: this installation does not serve the namespace unwatched. Add it to watchNamespace, or enable injection in the installation that serves it. See docs/annotations.md
