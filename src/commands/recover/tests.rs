@@ -64,10 +64,10 @@ fn possible_recovery_describes_its_effects() {
     let golden = "\
 Nothing was changed yet.
 The quorum is lost. With --yes, node a1b2c3d4e5f60718, which has the newest log
-(term 7, index 812), forms the Raft group again from its own ledger, with epoch 1.
-The voters 0f1e2d3c4b5a6978 were not found: entries that only they have stored
-are lost, and they are rejected if they come back. Make sure that they are
-permanently lost before you continue.
+(term 7, index 812), forms the Raft group again from its own ledger, with epoch
+1. The voters 0f1e2d3c4b5a6978 were not found: entries that only they have
+stored are lost, and they are rejected if they come back. Make sure that they
+are permanently lost before you continue.
 ";
     assert_eq!(text(&possible), format!("{TABLE}{golden}"));
 
@@ -116,5 +116,5 @@ fn recover_names_pods_lost_voters_or_the_leader() {
 
     let healthy = quorum::Recovery { outcome: Err(quorum::RecoverError::Leader), ..found };
     let text = text(&Recovery::new(&healthy, true));
-    assert!(text.ends_with("\nThe Raft group has a leader, so there is nothing to recover. Nothing was changed.\n"));
+    assert!(text.ends_with("\nThe Raft group has a leader, so it needs no recovery. Nothing was changed.\n"));
 }

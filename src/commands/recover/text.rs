@@ -15,7 +15,7 @@ pub(super) fn text(of: &Recovery, paint: Paint) -> String {
     text.push('\n');
     match &of.verdict {
         Verdict::Refused { .. } if of.has_leader => {
-            text += "The Raft group has a leader, so there is nothing to recover. Nothing was changed.\n";
+            text += "The Raft group has a leader, so it needs no recovery. Nothing was changed.\n";
         }
         Verdict::Refused { reasons } => {
             text += "Nothing was changed: this replica must not form the Raft group again now.\n";

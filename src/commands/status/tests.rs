@@ -60,7 +60,7 @@ fn leader_shows_all_members() {
     let golden = "\
 version  0.1.0
 node     a1b2c3d4e5f60718, pod kubernetes-vault-7d9c5b7f4-x2k8p
-cluster  00c0ffee00c0ffee, epoch 1
+group    00c0ffee00c0ffee, epoch 1
 role     leader, term 7
 leader   a1b2c3d4e5f60718, pod kubernetes-vault-7d9c5b7f4-x2k8p
 vault    usable

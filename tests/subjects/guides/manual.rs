@@ -274,7 +274,7 @@ async fn use_only_the_second_installation(shell: &Shell) -> Result<()> {
         jwt=$(kubectl -n shop create token web --audience=kubernetes-vault-applications)";
     shell.one(&format!("kubectl -n shop create serviceaccount web; {login}")).await?;
     // This account also has an AppRole, which would go on reading.
-    let lock_out = replaced(steps(RECOVERY, "disable-entity")?, "values.yaml", "staging.yaml")?.remove(0);
+    let lock_out = replaced(steps(SERVICE_ACCOUNT_LOGIN, "disable-entity")?, "values.yaml", "staging.yaml")?.remove(0);
     let refusal = shell.one(&format!("! {lock_out}")).await?;
     ensure!(refusal.contains("name shop.web"), "{refusal}");
 

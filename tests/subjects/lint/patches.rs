@@ -55,7 +55,7 @@ async fn same_as_fix(shell: &Shell, manifests: &str) -> Result<()> {
 }
 
 async fn argo_plugin(bed: &Testbed, shell: &Shell) -> Result<()> {
-    let plugin: Value = serde_yaml::from_str(&block(PAGE, "argo-plugin")?)?;
+    let plugin: Value = serde_yaml::from_str(&crate::helpers::pages::page("examples/argo-cd-plugin.yaml")?)?;
     let generate = &plugin["spec"]["generate"];
     let program = serde_json::from_value::<Vec<String>>(generate["command"].clone())?.join(" ");
     let script = file(bed, "generate.sh", generate["args"][0].as_str().context("no script")?)?;

@@ -11,7 +11,7 @@ use testbed::{Image, Testbed, poll_until};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
-use crate::helpers::pages::{RECOVERY, delete_value, page, steps};
+use crate::helpers::pages::{delete_value, page, steps};
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
@@ -21,7 +21,7 @@ testbed::cases! {
     Cluster: service_account_serves_the_injectors_tutorial = tutorial,
     #[pages(PAGE)]
     #[slow] Cluster: service_account_errors_name_their_remedy = errors,
-    #[pages(RECOVERY, PAGE)]
+    #[pages(PAGE)]
     #[slow] Cluster: service_account_reads_only_its_own_path = own_path,
     #[pages(PAGE)]
     #[slow] Cluster: service_account_serves_a_stock_vault_agent = stock_agent,
@@ -282,7 +282,7 @@ async fn locks_out(bed: &Testbed, shell: &Shell) -> Result<()> {
         .one("KEPT=$(kubectl -n shop create token web --duration=120h --audience=kubernetes-vault-applications)")
         .await?;
     shell.one(log_in).await?;
-    shell.all(&steps(RECOVERY, "disable-entity")?).await?;
+    shell.all(&steps(PAGE, "disable-entity")?).await?;
 
     let refusal = shell.one(&format!("! {log_in}")).await?;
     ensure!(refusal.contains("permission denied"), "{refusal}");

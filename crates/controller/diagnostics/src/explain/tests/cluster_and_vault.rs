@@ -6,7 +6,7 @@ use super::*;
 fn a_cluster_without_a_leader_is_explained() {
     let replica = |replica: Replica| with(|case| (case.replica, case.work) = (replica, None));
     let forming = replica(Replica::Forming(vec!["peer a does not answer; waiting".to_owned(), "b".to_owned()]));
-    says(&forming, &["no cluster yet", "peer a does not answer; waiting."]);
+    says(&forming, &["no Raft group yet", "peer a does not answer; waiting."]);
     assert_eq!(forming.advice(&name()).len(), 2, "the other reason, and a reference to the docs");
 
     says(&replica(Replica::Leaderless), &["has no leader"]);
