@@ -11,7 +11,7 @@ preview=${1:?name the namespace, such as red--pr-7}
 team=${preview%%--*}
 
 # The pipeline may create a namespace, but not patch it. So neither `kubectl apply` nor Helm's --create-namespace works.
-kubectl get namespace "$preview" || kubectl create -f - <<END
+kubectl get namespace "$preview" >/dev/null 2>&1 || kubectl create -f - <<END
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -19,7 +19,7 @@ metadata:
   labels: {pod-security.kubernetes.io/enforce: baseline}
 END
 
-kubectl -n "$preview" auth can-i create pods ||
+kubectl -n "$preview" auth can-i --quiet create pods ||
     kubectl -n "$preview" create rolebinding previews --clusterrole=edit --group="${GROUP_PREFIX:-}previews:$team"
 
 if [ -n "${2:-}" ]; then

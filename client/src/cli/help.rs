@@ -101,7 +101,8 @@ pub(super) fn complete(command: Command) -> Command {
         "version" => (VERSION, Some(namespace.hide(true))),
         "watch" => {
             let level = level.help("The lowest level to log [default: info]");
-            return command.after_help(watcher::AFTER_HELP).args([config, level]);
+            let format = format.hide(false).value_name("FORMAT").help("The format of log lines [default: text]");
+            return command.after_help(watcher::AFTER_HELP).args([config, level, format]);
         }
         "run" => return command.after_help(RUN),
         "check" => {

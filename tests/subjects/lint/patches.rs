@@ -4,7 +4,6 @@ use anyhow::{Context as _, Result, ensure};
 use regex::Regex;
 use serde_json::Value;
 use support::installation::controller::documents;
-use support::pages::block;
 use testbed::Testbed;
 
 use super::{PAGE, shell_with_chart};

@@ -11,6 +11,7 @@ use testbed::Testbed;
 
 use super::helpers::Site;
 use super::{keys, objects, recording};
+use crate::helpers::pages::delete_value;
 use crate::helpers::upgrades::released_paths;
 
 const COMMIT: &str = "e82b5a50";
@@ -91,7 +92,27 @@ pub(super) async fn recorded(_: &Testbed) -> Result<()> {
         site.says(&command, &format!("of-{namespace}")).await?;
     }
 
+    site.run("k lock-out values.yaml blue--previews || test $? = 3").await?;
+    let noted = site.says("k apply values.yaml", "blue--previews is locked out").await;
+    let written = write_lost_file(&site).await;
+
     site.bed.stop().await;
+    ensure!(noted.is_ok() && written.is_ok(), "{noted:?}\n{written:?}");
+    Ok(())
+}
+
+/// The release has the id, but not the applications of later edits, which need no run of Helm.
+async fn write_lost_file(site: &Site) -> Result<()> {
+    site.run("k let-in values.yaml blue--previews && add-application values.yaml shop later").await?;
+    delete_value(&site.shell, "/installation/applications/shop", "orders").await?;
+    site.run("k remove values.yaml shop.orders").await?;
+    let before: Value = serde_yaml::from_str(&site.run("cat values.yaml && rm values.yaml").await?)?;
+
+    let installation = adopt(site, "values.yaml", "kubernetes-vault").await?;
+    ensure!(installation["applications"] == json!({"shop": {"later": {}, "web": {}}}), "{installation}");
+    for key in ["id", "store", "teams"] {
+        ensure!(installation[key] == before["installation"][key], "{installation}");
+    }
     Ok(())
 }
 

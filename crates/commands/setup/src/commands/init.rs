@@ -372,6 +372,8 @@ fn first_file(
         "" if exists => Kind::Adoption,
         "" => Kind::New,
         _ if is_proven => Kind::Repetition,
+        // The file is lost, and the id comes from the release.
+        id if [approle_id, jwt_id].contains(&Some(id)) => Kind::Adoption,
         _ if !flags.wishes.is_move => {
             refuse!(
                 "this is not the Vault of {path}: no mount has its id. Check VAULT_ADDR and VAULT_NAMESPACE. A move to another Vault needs --move."

@@ -72,7 +72,7 @@ fn approle(file: &File, seen: &Observed, auth: &Auth<'_>, name: &str) -> Result<
     plan.add(NEW_LOGIN, format!("give {name} a new role_id"), Action::NewRoleId { approle_path: approle_path.clone() });
 
     let Some((namespace, account)) = application else {
-        plan.notes.push(format!("Give its pods the new role_id: vault read {approle_path}/role-id"));
+        plan.notes.push(format!("Give its pods the new role_id, and also each pipeline that creates their namespaces: vault read {approle_path}/role-id"));
         return Ok(plan);
     };
     plan.notes.extend(locked_account(file, seen, &namespace, &account)?);

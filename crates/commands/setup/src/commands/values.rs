@@ -117,6 +117,8 @@ fn without_old_values(mut values: Value) -> Value {
     remove(values.pointer_mut("/injection/image"), &["tag", "digest"]);
     remove(values.pointer_mut("/injection"), &[]);
     remove(Some(&mut values), &["bindingsRequired"]);
+    // These may have changed without a run of Helm, so they come from Vault.
+    remove(values.pointer_mut("/installation"), &["applications", "teams"]);
 
     if let Some(Value::Object(bindings)) = values.get_mut("bindings") {
         bindings.entry("namespaces").or_insert(Value::Null);

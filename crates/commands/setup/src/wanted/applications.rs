@@ -231,7 +231,7 @@ impl Planner<'_> {
     }
 
     /// Vault generates a random role_id, but an existing AppRole may have another one.
-    fn check_role_id(&mut self, approle: &str, role_id: &str) -> Result<()> {
+    pub(super) fn check_role_id(&mut self, approle: &str, role_id: &str) -> Result<()> {
         let path = self.file.approle_path(approle);
         if role_id == approle || approle.split_once('.').is_some_and(|(_, name)| name == role_id) {
             refuse!(

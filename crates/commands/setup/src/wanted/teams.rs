@@ -128,6 +128,14 @@ impl Planner<'_> {
             if self.is_adopting && has_role && self.seen.vault(&file.approle_path(&own))?.is_none() {
                 self.plan.overwritten.extend([file.approle_path(&own), policy::path(&file.policy_name(&own))]);
             }
+
+            // The pipeline publishes this role_id, so no other step looks at it.
+            let path = file.approle_path(&previews);
+            if self.seen.vault(&path)?.is_some()
+                && let Ok(Some(role_id)) = self.seen.role_id(&path)
+            {
+                self.check_role_id(&previews, role_id)?;
+            }
             return self.approle(&previews, &policy, &rules);
         }
 
