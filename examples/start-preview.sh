@@ -7,7 +7,13 @@
 # ROLE_ID is that of the AppRole TEAM--previews. The service account login needs none.
 # If the team has a groupPrefix, export it as GROUP_PREFIX.
 set -eu
-preview=${1:?name the namespace, such as red--pr-7}
+case ${1:-} in
+  -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;;
+  [a-z0-9]*--?*) ;;
+  *) echo "$0 needs the name of a preview, such as red--pr-7. See $0 --help" >&2 && exit 2 ;;
+esac
+
+preview=$1
 team=${preview%%--*}
 
 # The pipeline may create a namespace, but not patch it. So neither `kubectl apply` nor Helm's --create-namespace works.
