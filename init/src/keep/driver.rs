@@ -21,6 +21,7 @@ use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver, VersionChange};
 use super::secrets::edits::Edits;
 use super::secrets::refresh::Refresh;
+use super::secrets::repeats::Repeats;
 use super::secrets::schedule::{Outcome, SecretAction, SecretEvent, SecretNotice};
 use super::token::requests::{self, Role, TokenRequest};
 use super::token::store::TokenStore;
@@ -48,6 +49,7 @@ struct Driver {
     secrets: Option<SecretDriver>,
     edits: Edits,
     refresh: Refresh,
+    repeats: Repeats,
     container_starts: ContainerStarts,
     changes: ChangeDriver,
     reports: ReportSender,
@@ -110,6 +112,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         warnings: ValueWarnings::default(),
         summary_log: SummaryLog::default(),
         refresh: Refresh::new(&context),
+        repeats: Repeats::default(),
         container_starts: ContainerStarts::default(),
         edits: Edits::open(context.plan.as_deref())?,
         context,
@@ -162,15 +165,17 @@ impl Driver {
 
             if self.refresh.step(now.boot) {
                 self.secrets.iter_mut().for_each(|secrets| secrets.revocations.refresh(now.boot));
+                self.repeats.on_refresh(now.boot);
                 self.summary_log.on_refresh(now.boot);
                 return Ok(Event::Refresh);
             }
 
-            if let Some(source) = self.refresh.take_repeat(now.boot) {
+            if let Some(source) = self.repeats.take(now.boot) {
                 return Ok(Event::Secret(SecretEvent::MayBeStale(source)));
             }
 
-            let wake_at = wake_at.min(self.refresh.wake_at().unwrap_or(Duration::MAX));
+            let wake_at =
+                [self.refresh.wake_at(), self.repeats.wake_at()].into_iter().flatten().fold(wake_at, Time::min);
             let Some(wait) = wake_at.checked_sub(now.boot) else { return Ok(Event::Tick) };
             tokio::select! {
                 _ = sigterm.recv() => {
@@ -202,9 +207,7 @@ impl Driver {
         }
 
         if let SecretEvent::Read(source, outcome) = finished.event {
-            if finished.version_change == VersionChange::Newer {
-                self.refresh.on_new_version(source);
-            }
+            self.repeats.on_read_finished(source, finished.version_change == VersionChange::Newer);
 
             if let Outcome::Delivered(_) = outcome {
                 self.container_starts.on_written(source);
@@ -359,6 +362,7 @@ impl Driver {
         let Some(mut secrets) = self.secrets.take() else { return };
         match action {
             SecretAction::Read(source, token, limit) => {
+                self.repeats.on_read_started(source, now.boot);
                 secrets.read(source, self.request(token, limit), self.changes.holds_back(now.boot));
             }
             SecretAction::Renew(source, lease, token, limit) => {

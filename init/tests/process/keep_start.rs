@@ -22,29 +22,54 @@ sandboxed_test!(start_costs_three_requests_and_a_refresh_one, async {
     assert_eq!(vault.paths()[..4], [LOGIN, "sys/internal/ui/mounts/kv/a", SECRET, SECRET]);
 });
 
-sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
-    // The first read of the other secret reaches a node that has its change. A second one would reach the standby.
-    let vault = FakeVault::start(|path, earlier| {
-        let version = match (path, earlier) {
-            (SECRET, 2..) => 3,
-            (OTHER, 1) => 2,
-            _ => 1,
-        };
-        let metadata = format!(r#"{{"version":{version},"created_time":"2026-01-0{version}T00:00:00.5Z"}}"#);
-        let body = format!(r#"{{"data":{{"data":{{"k":"CANARY-{version}"}},"metadata":{metadata}}}}}"#);
-        if path.starts_with("kv/data/") { Answer::Json(200, body) } else { logs_in(path) }
-    })
-    .await;
+fn version(number: usize) -> Answer {
+    let metadata = format!(r#"{{"version":{number},"created_time":"2026-01-0{number}T00:00:00.5Z"}}"#);
 
-    let pod = Pod::new(&vault);
+    Answer::Json(200, format!(r#"{{"data":{{"data":{{"k":"CANARY-{number}"}},"metadata":{metadata}}}}}"#))
+}
+
+/// Starts `keep` in a pod that has the annotation vault-refresh, and runs until its log has `last_line`.
+async fn refresh_until(vault: &FakeVault, files: &str, last_line: &str) {
+    let pod = Pod::new(vault);
     let volumes = SecretVolumes::new();
-    let env = volumes.variables(&[("SECRET_FILES", "a=kv/a#k\nb=kv/b#k")]);
+    let env = volumes.variables(&[("SECRET_FILES", files)]);
     std::fs::write(std::path::Path::new(&pod.token_path).with_file_name("refresh"), "1").unwrap();
 
     let mut keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
-    keep.wait_for_log("to version 3").await;
+    keep.wait_for_log(last_line).await;
     keep.stop().await;
+}
+
+sandboxed_test!(refresh_is_repeated_if_a_standby_lacks_a_change, async {
+    // The first read of the other secret reaches a node that has its change. A second one would reach the standby.
+    let vault = FakeVault::start(|path, earlier| match (path, earlier) {
+        (SECRET, 2..) => version(3),
+        (OTHER, 1) => version(2),
+        (SECRET | OTHER, _) => version(1),
+        _ => logs_in(path),
+    })
+    .await;
+
+    refresh_until(&vault, "a=kv/a#k\nb=kv/b#k", "to version 3").await;
     assert_eq!([SECRET, OTHER].map(|path| vault.tokens_at(path).len()), [3, 2]);
+});
+
+sandboxed_test!(refresh_is_repeated_after_a_slow_answer_of_a_standby, async {
+    let vault = FakeVault::start(|path, earlier| match (path, earlier) {
+        (SECRET, 1) => Answer::Held(Box::new(version(1))),
+        (SECRET, 2..) => version(2),
+        (SECRET | OTHER, _) => version(1),
+        _ => logs_in(path),
+    })
+    .await;
+
+    // The repeated read of the other secret shows that the time for it has come.
+    let answer_late = async {
+        vault.wait_until(|| vault.tokens_at(OTHER).len() == 3).await;
+        vault.release();
+    };
+    tokio::join!(refresh_until(&vault, "a=kv/a#k\nb=kv/b#k", "to version 2"), answer_late);
+    assert_eq!(vault.tokens_at(SECRET).len(), 3);
 });
 
 sandboxed_test!(new_value_without_a_version_is_not_read_again, async {
@@ -56,14 +81,7 @@ sandboxed_test!(new_value_without_a_version_is_not_read_again, async {
     })
     .await;
 
-    let pod = Pod::new(&vault);
-    let volumes = SecretVolumes::new();
-    let env = volumes.variables(&[("SECRET_FILES", "a=old/a#k\nb=old/b#k")]);
-    std::fs::write(std::path::Path::new(&pod.token_path).with_file_name("refresh"), "1").unwrap();
-
-    let mut keep = pod.run(pod.init(&env).end().await.directory, &env, &["keep"]);
-    keep.wait_for_log("Updated the files of old/a").await;
-    keep.stop().await;
+    refresh_until(&vault, "a=old/a#k\nb=old/b#k", "Updated the files of old/a").await;
     assert_eq!(["v1/old/a", "v1/old/b"].map(|path| vault.tokens_at(path).len()), [3, 2]);
 });
 

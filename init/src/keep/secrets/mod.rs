@@ -5,6 +5,7 @@ pub(super) mod driver;
 pub(super) mod edits;
 mod histories;
 pub(super) mod refresh;
+pub(super) mod repeats;
 mod requests;
 mod revocations;
 mod round;

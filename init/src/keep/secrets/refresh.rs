@@ -1,13 +1,11 @@
 //! Follows the annotation `pod.boostport.com/vault-refresh`. The kubelet writes its value next to the token of the login.
 
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use references::summary::refresh_mark;
 
-use super::schedule::SourceId;
 use crate::clock::Time;
 use crate::config::LoginMethod;
 use crate::context::Context;
@@ -25,17 +23,9 @@ const AVERAGE_INTERVAL: Duration = Duration::from_secs(10);
 /// This many rounds need not wait for that, so that a correction arrives as fast as the wrong value.
 const QUICK_ROUNDS: u32 = 3;
 
-/// A standby of Vault may not have the change yet. So each secret without a new version is read once more, this long
-/// after a round. A second read of the others could bring their old version back.
-const REPLICATION_WAIT: Duration = Duration::from_secs(2);
-
 pub(crate) struct Refresh {
     path: Option<PathBuf>,
     schedule: Schedule,
-    source_count: usize,
-    /// The sources that have had no new version since the last round started.
-    unchanged: BTreeSet<SourceId>,
-    repeat_at: Time,
     /// The annotation had this mark when the last round started.
     pub(crate) started_for: Option<u32>,
 }
@@ -47,14 +37,7 @@ impl Refresh {
             LoginMethod::ServiceAccount(account) => Some(account.token_path.with_file_name(FILE)),
         };
 
-        Self {
-            path,
-            schedule: Schedule::default(),
-            source_count: context.source_count(),
-            unchanged: BTreeSet::new(),
-            repeat_at: Time::ZERO,
-            started_for: None,
-        }
+        Self { path, schedule: Schedule::default(), started_for: None }
     }
 
     /// Reads the annotation, and returns whether a round starts now.
@@ -66,8 +49,6 @@ impl Refresh {
 
         let starts = self.schedule.take_round(now);
         if starts {
-            self.unchanged = (0..self.source_count).collect();
-            self.repeat_at = now + REPLICATION_WAIT;
             self.started_for = value.and_then(|value| refresh_mark(&value));
             log::debug("Reading the secrets and checking the leases, as the annotation vault-refresh asks.");
         }
@@ -75,23 +56,8 @@ impl Refresh {
         starts
     }
 
-    pub(crate) fn on_new_version(&mut self, source: SourceId) {
-        self.unchanged.remove(&source);
-    }
-
-    /// Returns the next source that needs its second read now.
-    pub(crate) fn take_repeat(&mut self, now: Time) -> Option<SourceId> {
-        if now < self.repeat_at {
-            return None;
-        }
-
-        self.unchanged.pop_first()
-    }
-
     pub(crate) fn wake_at(&self) -> Option<Time> {
-        let repeat_at = (!self.unchanged.is_empty()).then_some(self.repeat_at);
-
-        self.schedule.due.into_iter().chain(repeat_at).min()
+        self.schedule.due
     }
 }
 

@@ -99,7 +99,7 @@ impl Shared {
             None if needs_restart => self
                 .observe_and_write(id, &values, origin, expires, may_hold_back)
                 .map(|seen| (seen.comparison.new != seen.comparison.current, Some(seen))),
-            None => self.write(id, &values, origin).map(|has_updated| (has_updated, None)),
+            None => self.write(id, &values, origin).map(|has_new_values| (has_new_values, None)),
         };
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
@@ -176,19 +176,21 @@ impl Shared {
         Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
     }
 
-    /// Returns whether a file has changed.
+    /// Returns whether the source had other values. A file may also change because it needed a repair.
     fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<bool, ExitError> {
         self.histories.note_reads(&self.volumes);
-        let has_updated = self.volumes.update(&[(id, values)])?;
-        if has_updated {
+        let before = self.volumes.digests_of(id).ok();
+        if self.volumes.update(&[(id, values)])? {
             let version = values.version.map_or_default(|version| format!(" to version {}", version.number));
             log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
         }
 
         self.round.start_with(id);
-        self.histories.record(id, origin, self.volumes.digests_of(id)?);
+        let digests = self.volumes.digests_of(id)?;
+        let has_new_values = before.as_ref() != Some(&digests);
+        self.histories.record(id, origin, digests);
 
-        Ok(has_updated)
+        Ok(has_new_values)
     }
 
     pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {
