@@ -1,14 +1,15 @@
-//! Finds a reference whose encoding is right inside a text, and wrong where a chart uses it as a whole value too.
+//! Finds a reference whose encoding is right in one place, and wrong in another where a chart uses it too.
 
 use std::collections::HashSet;
 
 use references::encoding::Encoding;
+use references::place::Place;
 use references::text::Position;
 
 use crate::finding::{Findings, LISTED_MAX, Location};
 use crate::message::{self, Message};
 use crate::object::Object;
-use crate::search::Found;
+use crate::search::{Found, Reference};
 
 #[derive(Default)]
 pub(super) struct Encodings {
@@ -16,6 +17,10 @@ pub(super) struct Encodings {
     in_texts: HashSet<String>,
     /// Each becomes a finding if `in_texts` has its reference.
     whole_values: Vec<(String, Location, Message)>,
+    /// The references with `encode=none` in a place whose escapes are unknown.
+    in_unknown_places: HashSet<String>,
+    /// Those in a place whose escapes are known. Each becomes a finding if `in_unknown_places` has its reference.
+    in_known_places: Vec<(String, Location)>,
 }
 
 impl Encodings {
@@ -47,7 +52,22 @@ impl Encodings {
         }
     }
 
+    /// The reference has `encode=none`. `place` is what it would be without that.
+    pub(super) fn add_unescaped(&mut self, reference: &Reference, place: &Place, location: Location) {
+        if place.risk().is_some() {
+            self.in_unknown_places.insert(reference.id.clone());
+        } else if !place.keeps_all() && self.in_known_places.len() < LISTED_MAX {
+            self.in_known_places.push((reference.id.clone(), location));
+        }
+    }
+
     pub(super) fn check(self, findings: &mut Findings) {
+        for (id, location) in self.in_known_places {
+            if self.in_unknown_places.contains(&id) {
+                findings.add(location, message::lost_escapes());
+            }
+        }
+
         for (id, location, message) in self.whole_values {
             if self.in_texts.contains(&id) {
                 findings.add(location, message);

@@ -7,6 +7,7 @@ use references::expansion;
 use references::place::{Holder, Outline, Place};
 use references::text::{self, Piece, Position};
 
+use super::encodings::Encodings;
 use crate::finding::{Findings, Location};
 use crate::message;
 use crate::object::Object;
@@ -68,12 +69,22 @@ pub(super) fn check(
     found: &Found,
     holder: Holder<'_>,
     location: impl Fn(usize) -> Location,
+    named: &mut Encodings,
     findings: &mut Findings,
 ) -> Vec<Option<Encoding>> {
+    let is_unescaped = |reference: &&Reference| reference.encoding == Some(Encoding::None);
+    if found.references.iter().any(|reference| is_unescaped(&reference)) {
+        let without_none = places(text, found, holder, |encoding| encoding != Encoding::None);
+
+        for (reference, place) in found.references.iter().zip(without_none).filter(|(one, _)| is_unescaped(one)) {
+            named.add_unescaped(reference, &place, location(reference.line));
+        }
+    }
+
     let is_file = matches!(holder, Holder::File { .. });
     let mut encodings = Vec::new();
 
-    for (reference, place) in found.references.iter().zip(places(text, found, holder)) {
+    for (reference, place) in found.references.iter().zip(places(text, found, holder, |_| true)) {
         if let Some(risk) = place.risk() {
             let remedy = place.remedy(&risk, &reference.without_encoding());
             findings.add(location(reference.line), message::no_encoding(reference.encoding.is_some(), &risk, &remedy));
@@ -86,8 +97,8 @@ pub(super) fn check(
     encodings
 }
 
-/// The text has no invalid reference.
-fn places(text: &str, found: &Found, holder: Holder<'_>) -> Vec<Place> {
+/// The text has no invalid reference. `applies` says whether a named encoding counts.
+fn places(text: &str, found: &Found, holder: Holder<'_>, applies: impl Fn(Encoding) -> bool) -> Vec<Place> {
     let mut references = found.references.iter();
     let mut outline = Outline::default();
 
@@ -98,7 +109,7 @@ fn places(text: &str, found: &Found, holder: Holder<'_>) -> Vec<Place> {
             let quotes = if matches!(holder, Holder::File { .. }) { missing_quotes(reference) } else { "" };
 
             outline.push_text(quotes);
-            outline.push_reference(reference.encoding);
+            outline.push_reference(reference.encoding.filter(|encoding| applies(*encoding)));
             outline.push_text(&quotes.chars().rev().collect::<String>());
         }
     }

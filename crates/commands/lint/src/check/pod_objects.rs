@@ -175,7 +175,8 @@ impl<'a> PodCheck<'a, '_> {
         }
 
         let holder = path.map_or(Holder::Variable, |path| Holder::File { path, key: read.key });
-        let encodings = places::check(&searchable(&content.bytes), read.found, holder, location, findings);
+        let text = searchable(&content.bytes);
+        let encodings = places::check(&text, read.found, holder, location, &mut self.results.encodings, findings);
         self.results.missing_encodings.add(content.node, encodings);
     }
 

@@ -367,7 +367,8 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         } else if found.references.iter().any(|reference| reference.position == Position::UrlEncoded) {
             self.refuse(location, message::malformed(Malformed::UrlEncoded));
         } else {
-            places::check(value, found, Holder::Variable, |_| location.clone(), &mut self.results.findings);
+            let named = &mut self.results.encodings;
+            places::check(value, found, Holder::Variable, |_| location.clone(), named, &mut self.results.findings);
         }
     }
 

@@ -158,6 +158,14 @@ pub(crate) fn mixed_encoding(line: Option<(ObjectName, String)>) -> Message {
     advice("wrong-encoding", cause, remedy)
 }
 
+pub(crate) fn lost_escapes() -> Message {
+    let cause = "The same reference has encode=none in several places. This one needs escapes, so a special character \
+                 gives the application another value.";
+    let remedy = "Remove encode=none, and use only letters and digits in the secret. Or give this place a reference of \
+                  its own, if the chart allows that.";
+    advice("wrong-encoding", cause, remedy)
+}
+
 pub(crate) fn in_single_quotes() -> Message {
     let cause =
         "The encoding escapes a quote with a backslash. In single quotes, some MySQL clients keep that backslash.";

@@ -247,6 +247,24 @@ fn escapes_that_a_file_keeps_get_advice() {
 }
 
 #[test]
+fn no_escapes_for_one_place_get_advice_where_another_needs_them() {
+    let with = |text: &str, variable: &str| {
+        let reference = "${vault:secret/a#k encode=none}";
+        let container = json!({"env": [{"name": "A", "value": variable.replace('R', reference)}]});
+        let other = labelled(deployment(container, &json!([])), &[]);
+        let reader =
+            labelled(with_volume(json!({"configMap": {"name": "a"}})), &[("resolve", "configmap/a"), ("keep", "true")]);
+
+        codes(&[config_map("a", &text.replace('R', reference)), reader, other])
+    };
+
+    assert_eq!(with("password R", "redis://:R@db"), ["wrong-encoding"]);
+    assert_eq!(with(r#"{"password": "R"}"#, "Server=db;Password=R"), ["wrong-encoding"]);
+    assert_eq!(with("password R", "R"), NONE);
+    assert_eq!(with(r#"{"password": "R"}"#, "R"), NONE);
+}
+
+#[test]
 fn reference_inside_base64_is_an_error() {
     for user in ["a", "ab", "abc"] {
         let text = format!("auth: \"{}\"", STANDARD.encode(format!("{user}:{REFERENCE}")));
