@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser, Subcommand};
 use config::{DEFAULT_PATH, Format, IMAGE_PATH, LOCAL_CONFIG, Level, Source};
-use domain::pod_name::is_namespace;
+use domain::pod_name::parse_namespace;
 use manifests::one_of;
 use util::print::{Paint, View};
 
@@ -50,7 +50,7 @@ pub struct Cli {
     pub log_format: Option<Format>,
 
     /// The namespace of the pods. For status, recover, ca and manifests, the controller's namespace.
-    #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
+    #[arg(short, long, global = true, value_name = "NAME", value_parser = parse_namespace)]
     pub namespace: Option<String>,
 
     /// Print the version, like the `version` command.
@@ -181,10 +181,6 @@ impl Cli {
         let default = if self.entry_point { IMAGE_PATH } else { DEFAULT_PATH };
         Source::choose(self.config.as_deref(), variable, default)
     }
-}
-
-fn namespace(text: &str) -> Result<String, &'static str> {
-    is_namespace(text).then(|| text.to_owned()).ok_or("a namespace has up to 63 lower-case letters, digits and hyphens")
 }
 
 /// `-config x` and `-config=x` become `--config x` and `--config=x`.

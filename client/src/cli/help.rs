@@ -77,7 +77,7 @@ Exit codes:
 /// An argument with the name of a global option replaces that in the help. Each command still accepts them all.
 pub(super) fn complete(command: Command) -> Command {
     let namespace = Arg::new("namespace").short('n').long("namespace").value_name("NAME");
-    let namespace = namespace.value_parser(super::namespace);
+    let namespace = namespace.value_parser(super::parse_namespace);
     let config = Arg::new("config").long("config").value_parser(clap::value_parser!(PathBuf)).hide(true);
     let level = Arg::new("log_level").long("log-level").value_name("LEVEL").value_parser(one_of(&Level::ALL));
     let format = Arg::new("log_format").long("log-format").value_parser(one_of(&Format::ALL)).hide(true);

@@ -280,3 +280,25 @@ fn commands_without_a_configuration_hide_its_options() {
     let cli = Cli::try_parse_from([NAME, "version", "--config", "a", "--log-level", "info", "-n", "shop"]).unwrap();
     assert_eq!(cli.command, Some(Command::Version { output: Output::Text }));
 }
+
+#[test]
+fn watch_takes_only_names_of_namespaces() {
+    let parse = |more: &[&str]| Cli::try_parse_from([&[NAME, "watch", "--listen=:0"], more].concat()).map(drop);
+
+    for valid in [&["-n", "shop, blog"][..], &["--namespaces=shop", "-n", "blog"], &["-n", "shop", "-A"]] {
+        assert!(parse(valid).is_ok(), "{valid:?}");
+    }
+    for invalid in ["Shop", "shop,", "shop/pods"] {
+        assert!(parse(&["-n", invalid]).unwrap_err().to_string().contains("lower-case letters"), "{invalid}");
+    }
+}
+
+#[test]
+fn watch_takes_the_namespace_from_before_the_command() {
+    let command = |args: [&str; 5]| Cli::try_parse_from(args).unwrap().command;
+
+    assert_eq!(
+        command([NAME, "-n", "shop", "watch", "--listen=:0"]),
+        command([NAME, "watch", "--listen=:0", "-n", "shop"])
+    );
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api_clients::kubeconfig::KubeconfigFlags;
 use config::ListenAddr;
+use domain::pod_name::parse_namespace;
 
 pub const AFTER_HELP: &str = "\
 It finds the cluster and Vault as the command secrets does, and reads no value.
@@ -28,9 +29,9 @@ pub struct Flags {
     /// Check the pods of these namespaces, separated by commas [default: that of the context].
     // The id is that of the global option, which this one replaces.
     #[arg(id = "namespace", short, long = "namespaces", alias = "namespace", value_name = "NAMES")]
-    #[arg(value_delimiter = ',', conflicts_with = "all_namespaces")]
+    #[arg(value_delimiter = ',', value_parser = |name: &str| parse_namespace(name.trim()))]
     namespaces: Vec<String>,
-    /// Check the pods of all namespaces.
+    /// Check the pods of all namespaces, whatever -n says.
     #[arg(short = 'A', long)]
     all_namespaces: bool,
     /// Check only the pods with these labels, such as app=web.
@@ -78,7 +79,7 @@ impl Flags {
             return [None].into();
         }
 
-        let mut names: BTreeSet<&str> = self.namespaces.iter().map(|name| name.trim()).collect();
+        let mut names: BTreeSet<&str> = self.namespaces.iter().map(String::as_str).collect();
         if names.is_empty() {
             names.insert(of_context);
         }

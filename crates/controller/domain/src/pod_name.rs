@@ -42,6 +42,11 @@ pub fn is_namespace(text: &str) -> bool {
     (1..=MAX_NAMESPACE_BYTES).contains(&text.len()) && text.chars().all(is_plain)
 }
 
+/// Parses the value of a command-line option.
+pub fn parse_namespace(text: &str) -> Result<String, &'static str> {
+    is_namespace(text).then(|| text.to_owned()).ok_or("a namespace has up to 63 lower-case letters, digits and hyphens")
+}
+
 fn is_plain(c: char) -> bool {
     c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-'
 }
