@@ -360,7 +360,8 @@ fn first_file(
     let has_jwt_mount = flags.has_jwt_mount() && old.is_none_or(|old| old.installation.cluster.is_empty());
     let accessors = [seen.auth_mount(&flags.name)?, seen.auth_mount(&format!("{}-jwt", flags.name))?];
     let [approle_id, jwt_id] = accessors.map(|mount| mount.map(|mount| text(&mount["accessor"])));
-    let is_proven = old.is_some_and(|old| [approle_id, jwt_id].contains(&Some(&old.installation.id)));
+    let is_of_this_vault = |id: &str| [approle_id, jwt_id].contains(&Some(id));
+    let is_proven = old.is_some_and(|old| is_of_this_vault(&old.installation.id));
     let exists = is_proven || exists_in_vault(flags, has_jwt_mount, seen)?;
 
     let controller = adopt::controller(flags, namespace, old, has_jwt_mount && exists, seen)?;
@@ -373,7 +374,7 @@ fn first_file(
         "" => Kind::New,
         _ if is_proven => Kind::Repetition,
         // The file is lost, and the id comes from the release.
-        id if [approle_id, jwt_id].contains(&Some(id)) => Kind::Adoption,
+        id if is_of_this_vault(id) => Kind::Adoption,
         _ if !flags.wishes.is_move => {
             refuse!(
                 "this is not the Vault of {path}: no mount has its id. Check VAULT_ADDR and VAULT_NAMESPACE. A move to another Vault needs --move."

@@ -49,7 +49,7 @@ pub(crate) fn in_kv2<'a>(file: &File, seen: &Observed, path: &'a str) -> Result<
     Ok(None)
 }
 
-impl Planner<'_> {
+impl<'a> Planner<'a> {
     pub(super) fn applications(&mut self, only: Option<&str>) -> Result<()> {
         let file = self.file;
         let mut by_namespace: BTreeMap<&str, Vec<String>> = BTreeMap::new();
@@ -171,11 +171,7 @@ impl Planner<'_> {
         let mut replaced = Vec::new();
         for approle in approles {
             let path = self.file.approle_path(approle);
-            let role_id = if self.seen.vault(&path)?.is_some() { self.seen.role_id(&path)? } else { None };
-            if let Some(role_id) = role_id {
-                self.check_role_id(approle, role_id)?;
-            }
-
+            let role_id = self.checked_role_id(approle)?;
             if role_id.is_none() && !self.file.manages(&path) {
                 continue;
             }
@@ -230,9 +226,14 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Vault generates a random role_id, but an existing AppRole may have another one.
-    pub(super) fn check_role_id(&mut self, approle: &str, role_id: &str) -> Result<()> {
+    /// Returns `None` if Vault lacks the AppRole.
+    pub(super) fn checked_role_id(&mut self, approle: &str) -> Result<Option<&'a str>> {
+        let seen = self.seen;
         let path = self.file.approle_path(approle);
+        let found = if seen.vault(&path)?.is_some() { seen.role_id(&path)? } else { None };
+        let Some(role_id) = found else { return Ok(None) };
+
+        // Vault generates a random role_id, but an existing AppRole may have another one.
         if role_id == approle || approle.split_once('.').is_some_and(|(_, name)| name == role_id) {
             refuse!(
                 "the role_id of {approle} is its name. Set a random one: vault write {path}/role-id role_id=$(uuidgen)"
@@ -251,7 +252,8 @@ impl Planner<'_> {
                 self.file.path
             ));
         }
-        Ok(())
+
+        Ok(Some(role_id))
     }
 
     /// An old checkout must not remove a colleague's application, so this only reports it.

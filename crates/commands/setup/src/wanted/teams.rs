@@ -130,12 +130,7 @@ impl Planner<'_> {
             }
 
             // The pipeline publishes this role_id, so no other step looks at it.
-            let path = file.approle_path(&previews);
-            if self.seen.vault(&path)?.is_some()
-                && let Ok(Some(role_id)) = self.seen.role_id(&path)
-            {
-                self.check_role_id(&previews, role_id)?;
-            }
+            self.checked_role_id(&previews)?;
             return self.approle(&previews, &policy, &rules);
         }
 
