@@ -110,7 +110,7 @@ fn alerts_and_runbook_sections_match() {
 fn alerts_dashboard_and_docs_use_existing_metrics() {
     let there_are = queryable();
     let descriptions: BTreeSet<String> = descriptions().into_iter().map(|one| one.name).collect();
-    let pages = ["docs/bindings.md", "docs/upgrading.md", "docs/watcher.md"];
+    let pages = ["docs/bindings.md", "docs/operations.md", "docs/upgrading.md", "docs/watcher.md"];
     for file in [RULES, CASES, WATCHER_RULES, WATCHER_CASES, DASHBOARD, RUNBOOKS].into_iter().chain(pages) {
         let content = read(file);
         let used = names_in(&content);

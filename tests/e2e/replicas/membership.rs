@@ -126,11 +126,14 @@ async fn recover_restores_a_cluster_that_lost_two_volumes(cluster: Arc<Cluster>)
     let plan = [
         format!("With --yes, node {node}, which has the newest log"),
         "forms the Raft group again from its own ledger, with epoch 1".to_owned(),
-        format!("The voters {} were not found:", voters.join(", ")),
+        format!("The voters {} were not found: entries that only they have stored are lost", voters.join(", ")),
+        "Nothing was changed yet. The quorum is lost.".to_owned(),
+        "Make sure that they are permanently lost before you continue.".to_owned(),
     ];
     recover(&replicas, survivor, &["recover"], &[&plan[..], &pods].concat()).await?;
 
-    let done = [format!("Node {node} has formed the Raft group again, with epoch 1.")];
+    let done =
+        [format!("Node {node} has formed the Raft group again, with epoch 1. The others join it automatically.")];
     recover(&replicas, survivor, &["recover", "--yes"], &done).await?;
     replicas.settled(3).await?;
     replicas.serve_new_pods("after", 1).await?;

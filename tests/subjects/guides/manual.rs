@@ -13,7 +13,7 @@ use crate::helpers::clusters::file;
 use crate::helpers::helm::remove_release;
 use crate::helpers::pages::{
     APPLICATIONS, FIRST_SECRET, INSTALLATION, MONITORING, RECOVERY, delete_value, replaced, shows, steps,
-    wait_until_shown,
+    wait_until_printed, wait_until_shown,
 };
 use crate::helpers::shell::Shell;
 
@@ -69,6 +69,9 @@ async fn first_secret(bed: &Testbed) -> Result<()> {
         debug_as_developer(bed).await?;
 
         wait_until_shown(shell, &block(TROUBLESHOOTING, "explain")?, TROUBLESHOOTING, "explain-output").await?;
+        let check = "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault check";
+        let warning = "warning default/guest gets no token: no binding allows ... 0 errors, 1 warning";
+        wait_until_printed(shell, check, warning).await?;
 
         follow("clean-up").await.map(drop)
     })
@@ -110,16 +113,35 @@ async fn debug_as_developer(bed: &Testbed) -> Result<()> {
         kubectl config view --minify --flatten -o json |
           jq --arg token "$(kubectl -n shop create token developer)" '.users[0].user = {$token}' > developer.json &&
         KUBECONFIG=developer.json VAULT_TOKEN="#;
+    const WITHOUT_LABEL: &str = "kubectl -n shop run no-label --image=busybox:1.37 \
+        --env='PASSWORD=vault:secret/shop/web#password' --command -- sh -c 'trap exit TERM; sleep 600 & wait'";
+    const INVALID_ANNOTATION: &str = "kubectl -n shop run refused --image=busybox:1.37 \
+        --labels=pod.boostport.com/vault-approle=shop.web --annotations=pod.boostport.com/vault-keep=yes";
 
     let shell = Shell::new(bed, true)?;
     shell.one(BECOME_DEVELOPER).await?;
     ensure!(shell.one("! kubectl -n kubernetes-vault get pods").await?.contains("Forbidden"));
 
     shell.all(&steps(TROUBLESHOOTING, "typo")?).await?;
-    wait_until_shown(&shell, &block(TROUBLESHOOTING, "describe")?, TROUBLESHOOTING, "describe-output").await
+    wait_until_shown(&shell, &block(TROUBLESHOOTING, "describe")?, TROUBLESHOOTING, "describe-output").await?;
+
+    shell.one(WITHOUT_LABEL).await?;
+    for (command, excerpt) in [
+        (INVALID_ANNOTATION, "is invalid: ... denied request: ... vault-keep"),
+        ("kubernetes-vault secrets -n shop -l run=no-label", "1/1 unresolved secret/shop/web the pod has no label"),
+        ("kubectl -n shop get pod no-label -o yaml | kubernetes-vault lint", "error[no-label]: The pod has no label"),
+    ] {
+        wait_until_printed(&shell, command, excerpt).await?;
+    }
+
+    shell.one("kubectl -n shop delete pod no-label").await.map(drop)
 }
 
 async fn credential_files(shell: &Shell) -> Result<()> {
+    const USE_DEFAULT_TOKEN: &str = "kubectl -n shop run sample --restart=Never \
+        --labels=pod.boostport.com/vault-approle=shop.web --image=localhost/kubernetes-vault/sample-app:0.10.0 \
+        --env=SECRET_PATH=secret/data/shop/web --env=EXIT_AFTER_SHOW=true";
+
     for mode in ["token", "secret-id", "wrapped-secret-id"] {
         let run = format!(
             "kubectl -n shop run {mode} --restart=Never --image=busybox --labels=pod.boostport.com/vault-approle=shop.web \
@@ -130,7 +152,8 @@ async fn credential_files(shell: &Shell) -> Result<()> {
         wait_until_shown(shell, &format!("kubectl -n shop logs {mode}"), "docs/init-container.md", mode).await?;
     }
 
-    Ok(())
+    shell.one(USE_DEFAULT_TOKEN).await?;
+    wait_until_printed(shell, "kubectl -n shop logs sample -c sample", "Read secret/data/shop/web: password").await
 }
 
 /// Each page starts where the one before has ended.

@@ -79,14 +79,21 @@ pub(crate) fn shows(page: &str, marker: &str, printed: &str) -> Result<()> {
 
 /// Repeats the command until it prints what the page shows. Its exit code does not matter.
 pub(crate) async fn wait_until_shown(shell: &Shell, command: &str, page: &str, marker: &str) -> Result<()> {
+    wait_until_printed(shell, command, &block(page, marker)?).await.with_context(|| format!("{marker} of {page}"))
+}
+
+/// Repeats the command until its output has this excerpt. Its exit code does not matter.
+pub(crate) async fn wait_until_printed(shell: &Shell, command: &str, excerpt: &str) -> Result<()> {
     let command = format!("{} || true", command.trim_end());
-    let shown = block(page, marker)?;
-    let is_shown = || async { Ok(is_excerpt(&shown, &shell.one(&command).await?).then_some(())) };
-    match poll_until(marker, LIMIT, is_shown).await {
-        Ok(()) => Ok(()),
-        // One more run, for a message with both texts.
-        Err(_) => shows(page, marker, &shell.one(&command).await?),
+    let is_printed = || async { Ok(is_excerpt(excerpt, &shell.one(&command).await?).then_some(())) };
+    if poll_until(&command, LIMIT, is_printed).await.is_ok() {
+        return Ok(());
     }
+
+    // One more run, for a message with both texts.
+    let printed = shell.one(&command).await?;
+    ensure!(is_excerpt(excerpt, &printed), "expected:\n{excerpt}\nbut the output is:\n{printed}");
+    Ok(())
 }
 
 /// In `shown`, `...` stands for any text. White space and durations below 1,000 units may differ.

@@ -29,7 +29,7 @@ testbed::cases! {
     Cluster: lint_refuses_in_helm_with_the_cause = without_pods,
     #[pages(PAGE)]
     #[slow] Cluster: lint_patches_give_the_result_of_fix = patches::equal_fix,
-    #[gate] NoServer: lint_prints_what_its_page_shows = findings::examples,
+    #[gate] NoServer: lint_prints_the_example_of_each_code = findings::examples,
 }
 
 const PAGE: &str = "docs/helm-charts.md";

@@ -44,8 +44,8 @@ This is enough for one replica, or for three that share a `vault.token`:
 - **Limits.** The file may have 1 MiB, and 32 levels of nesting. After aliases are expanded, it may have 10,000 keys and
   values with 128 KiB together. A regular expression may have 256 character classes. At most 50 errors and 50 warnings
   are shown.
-- **Changes** need a restart. Each key says if the file or the object in Vault that a key names is read again. Invalid
-  new content is never used.
+- **Changes** need a restart. Some keys name a file or an object in Vault, and say whether it is read again. Invalid new
+  content is never used.
 - `raft.*` must be the same on all replicas, except for its files.
 "#;
 
