@@ -19,6 +19,8 @@ pub(crate) struct Repeats {
     reading: BTreeSet<SourceId>,
     /// An early read of these has found nothing new. None of them is being read, so the schedule cannot lose the repeat.
     unchanged: BTreeSet<SourceId>,
+    /// An early read of these has found a new version. A later one, as before a restart, then finds nothing new.
+    changed: BTreeSet<SourceId>,
 }
 
 impl Repeats {
@@ -29,13 +31,19 @@ impl Repeats {
 
     pub(crate) fn on_read_started(&mut self, source: SourceId, now: Time) {
         self.unchanged.remove(&source);
-        if now < self.due_at {
+        if now < self.due_at && !self.changed.contains(&source) {
             self.reading.insert(source);
         }
     }
 
     pub(crate) fn on_read_finished(&mut self, source: SourceId, is_new: bool) {
-        if self.reading.remove(&source) && !is_new {
+        if !self.reading.remove(&source) {
+            return;
+        }
+
+        if is_new {
+            self.changed.insert(source);
+        } else {
             self.unchanged.insert(source);
         }
     }
@@ -68,6 +76,18 @@ mod tests {
         repeats.on_read_started(0, Duration::from_secs(1));
         repeats.on_read_finished(0, false);
         assert_eq!([1, 2, 3].map(|second| repeats.take(Duration::from_secs(second))), [None, Some(0), None]);
+    }
+
+    #[test]
+    fn new_version_cancels_the_repeat_for_the_whole_refresh() {
+        let mut repeats = Repeats::default();
+        repeats.on_refresh(Time::ZERO);
+
+        for is_new in [true, false] {
+            repeats.on_read_started(0, Time::ZERO);
+            repeats.on_read_finished(0, is_new);
+        }
+        assert_eq!(repeats.wake_at(), None);
     }
 
     #[test]
