@@ -1,6 +1,6 @@
 //! Finds a reference whose encoding is right in one place, and wrong in another where a chart uses it too.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use references::encoding::Encoding;
 use references::place::Place;
@@ -17,9 +17,9 @@ pub(super) struct Encodings {
     in_texts: HashSet<String>,
     /// Each becomes a finding if `in_texts` has its reference.
     whole_values: Vec<(String, Location, Message)>,
-    /// The references with `encode=none` in a place whose escapes are unknown.
-    in_unknown_places: HashSet<String>,
-    /// Those in a place whose escapes are known. Each becomes a finding if `in_unknown_places` has its reference.
+    /// For each reference with `encode=none`: the escapes that its places would have. `None` stands for unknown ones.
+    escapes: HashMap<String, HashSet<Option<&'static str>>>,
+    /// The places whose escapes are known. Each becomes a finding if its reference is also in another kind of place.
     in_known_places: Vec<(String, Location)>,
 }
 
@@ -54,16 +54,20 @@ impl Encodings {
 
     /// The reference has `encode=none`. `place` is what it would be without that.
     pub(super) fn add_unescaped(&mut self, reference: &Reference, place: &Place, location: Location) {
-        if place.risk().is_some() {
-            self.in_unknown_places.insert(reference.id.clone());
-        } else if !place.keeps_all() && self.in_known_places.len() < LISTED_MAX {
+        if place.keeps_all() {
+            return;
+        }
+
+        let escapes = if place.is_in_url() { Some(Encoding::Url) } else { place.told_encoding() };
+        self.escapes.entry(reference.id.clone()).or_default().insert(escapes.map(Encoding::name));
+        if place.risk().is_none() && self.in_known_places.len() < LISTED_MAX {
             self.in_known_places.push((reference.id.clone(), location));
         }
     }
 
     pub(super) fn check(self, findings: &mut Findings) {
         for (id, location) in self.in_known_places {
-            if self.in_unknown_places.contains(&id) {
+            if self.escapes[&id].len() > 1 {
                 findings.add(location, message::lost_escapes());
             }
         }

@@ -158,7 +158,18 @@ fn is_copy(pod: &Pod<'_>, entry: &Entry<'_>) -> bool {
     pod.node.at(&["metadata", "annotations", entry.key]).is_some_and(|own| own.text() == entry.value.text())
 }
 
+/// The policies refuse the other keys that have the word boostport.
+fn name_after_other_domain(key: &str) -> Option<&str> {
+    let (domain, name) = key.split_once("/vault-")?;
+
+    (DISTINCT_OPTIONS.contains(&name) && !domain.contains("boostport")).then_some(name)
+}
+
 fn lacks_prefix(pod: &Pod<'_>, key: &str) -> bool {
+    if let Some(name) = name_after_other_domain(key) {
+        return pod.is_for_us() && pod.option(name).is_none();
+    }
+
     let Some(name) = key.strip_prefix("vault-") else { return false };
     let names: &[&str] = if pod.is_for_us() { &OPTIONS } else { &DISTINCT_OPTIONS };
     let is_copy_of_label = has_key(pod, "labels", key) && has_key(pod, "labels", &format!("{PREFIX}{name}"));
@@ -178,7 +189,8 @@ fn entries(holder: &Node) -> Vec<Entry<'_>> {
         for (key, value) in holder.at(&["metadata", field]).into_iter().flat_map(Node::entries) {
             // A chart's `commonAnnotations` give the mark to each object.
             let is_mark = !is_label && key.strip_prefix(PREFIX) == Some(MARK.0);
-            if (key.starts_with(DOMAIN) || key.starts_with("vault-")) && !is_mark {
+            let is_similar = key.starts_with("vault-") || name_after_other_domain(key).is_some();
+            if (key.starts_with(DOMAIN) || is_similar) && !is_mark {
                 all.push(Entry { is_label, key, value });
             }
         }

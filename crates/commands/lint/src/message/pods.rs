@@ -74,7 +74,8 @@ pub(crate) fn option_as_label() -> Message {
 }
 
 /// In the pod of others, the name may belong to another tool.
-pub(crate) fn without_prefix(name: &str, is_our_pod: bool) -> Message {
+pub(crate) fn without_prefix(key: &str, is_our_pod: bool) -> Message {
+    let name = key.split_once('/').map_or(key, |(_, name)| name);
     let field = if name == "vault-approle" { "label" } else { "annotation" };
     let remedy = format!("Give the pod template the {field} pod.boostport.com/{name}.");
 

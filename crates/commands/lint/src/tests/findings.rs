@@ -260,6 +260,7 @@ fn no_escapes_for_one_place_get_advice_where_another_needs_them() {
 
     assert_eq!(with("password R", "redis://:R@db"), ["wrong-encoding"]);
     assert_eq!(with(r#"{"password": "R"}"#, "Server=db;Password=R"), ["wrong-encoding"]);
+    assert_eq!(with(r#"{"password": "R"}"#, "redis://:R@db"), ["wrong-encoding"; 2]);
     assert_eq!(with("password R", "R"), NONE);
     assert_eq!(with(r#"{"password": "R"}"#, "R"), NONE);
 }

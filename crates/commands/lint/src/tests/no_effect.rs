@@ -19,6 +19,19 @@ fn annotation_on_the_deployment_is_an_error() {
 }
 
 #[test]
+fn misspelled_domain_is_an_error() {
+    let with = |key: &str| {
+        let mut workload = labelled(with_variable(REFERENCE), &[]);
+        workload["spec"]["template"]["metadata"]["annotations"][key] = json!("a=secret/a#k");
+        run(&[], stream(&[workload]))
+    };
+
+    let output = with("pod.bostport.com/vault-secret-files");
+    assert!(output.code == 1 && output.out.contains("pod.boostport.com/vault-secret-files"), "{}", *output.out);
+    assert_eq!(with("example.com/vault-credentials").code, 0);
+}
+
+#[test]
 fn note_changes_no_exit_code() {
     let output = run(&["--strict"], stream(&[with_annotation(config_map("a", "b"))]));
 
