@@ -157,8 +157,9 @@ async fn start_applications(team: &Team, login: Login) -> Result<()> {
         team.pipeline.one(&format!("ROLE_ID={role_id}")).await?;
     }
 
+    let marker = if login == Login::AppRole { "preview" } else { "preview-service-account" };
     for _push in 0..2 {
-        follow(&team.pipeline, "preview").await?;
+        follow(&team.pipeline, marker).await?;
     }
 
     start_preview_application(team).await
