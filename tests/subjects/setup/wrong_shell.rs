@@ -235,6 +235,19 @@ pub(super) async fn each_command(third: &Testbed) -> Result<()> {
     Ok(())
 }
 
+async fn reads_another_store(sites: &Sites) -> Result<()> {
+    let apply = |keys: &str| {
+        let application = "applications: {default: {web: {read: [secret/shop/web]}}}";
+        format!("sed 's|^  store: own$|&\\n  {application}{keys}|' staging.yaml > edited.yaml && k apply edited.yaml")
+    };
+
+    sites.refuses(&apply(""), "from the store of the installation production").await?;
+    sites.staging.run(&apply("\\n  sharesStore: true")).await?;
+    // The policy has the rule now.
+    sites.staging.run(&apply("")).await?;
+    sites.staging.run("k remove staging.yaml default.web").await.map(drop)
+}
+
 async fn add_users_and_second_vault(sites: &Sites) -> Result<()> {
     let site = &sites.production;
     let policy = site.run("vault policy read production-administrator").await?;
@@ -339,6 +352,8 @@ pub(super) async fn first_runs(third: &Testbed) -> Result<()> {
     sites
         .refuses("sed 's/store: own/store: secret/' staging.yaml > edited.yaml && k apply edited.yaml", "sharesStore")
         .await?;
+
+    reads_another_store(&sites).await?;
 
     sites.refuses("KUBECONFIG=$THIRD k trust staging.yaml", "this is not the cluster of staging.yaml").await?;
     site.run("KUBECONFIG=$THIRD k trust staging.yaml --rebuilt --context testbed").await?;
