@@ -20,8 +20,9 @@ use crate::helpers::scraper::{Pair, SecretVolume, VaultPki, scrape};
 const PAGE: &str = "docs/operations.md";
 const PRODUCTION: &str = include_str!("../../../deploy/production/configmap.yaml");
 const PKI_POLICY: &str = include_str!("../../../deploy/vault/pki.hcl");
+/// The cluster may have the releases of other cases.
 const SET_UP: &str = r#""$CLIENT" init approle --context testbed --store secret --namespace "$NAMESPACE" --yes \
-    --static-token --pki-mount pki --use-existing-pki"#;
+    --static-token --pki-mount pki --use-existing-pki --share-cluster"#;
 
 testbed::cases! {
     #[slow] Breakable: the_example_with_an_external_ca_works,
