@@ -242,10 +242,10 @@ async fn reads_another_store(sites: &Sites) -> Result<()> {
     };
 
     sites.refuses(&apply(""), "from the store of the installation production").await?;
-    sites.staging.run(&apply("\\n  sharesStore: true")).await?;
+    sites.production.run(&apply("\\n  sharesStore: true")).await?;
     // The policy has the rule now.
-    sites.staging.run(&apply("")).await?;
-    sites.staging.run("k remove staging.yaml default.web").await.map(drop)
+    sites.production.run(&apply("")).await?;
+    sites.production.run("k remove staging.yaml default.web").await.map(drop)
 }
 
 async fn add_users_and_second_vault(sites: &Sites) -> Result<()> {
