@@ -21,7 +21,7 @@ testbed::cases! {
     #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
     #[slow] Cluster: env_from_gives_each_key_and_reports_a_new_one = env_from::each_key,
     #[pages("docs/find-old-secrets.md")]
-    Cluster: no_command_succeeds_without_looking = missing::each,
+    #[gate] Cluster: no_command_succeeds_without_looking = missing::each,
     #[slow] Cluster: one_manifest_reads_each_store = store::each,
     #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: secrets_reports_each_state = states::each,

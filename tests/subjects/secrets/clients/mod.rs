@@ -9,5 +9,5 @@ mod settings;
 testbed::cases! {
     #[slow] ApiServer: client_settings_work_as_in_kubectl_and_vault = settings::compare,
     #[slow] ApiServer: client_settings_follow_the_terminal_and_the_pod = changes::followed,
-    ApiServer: client_settings_show_no_credential = markers::search,
+    #[gate] ApiServer: client_settings_show_no_credential = markers::search,
 }
