@@ -34,6 +34,14 @@ resource "vault_policy" "application" {
 
   lifecycle {
     precondition {
+      condition = !anytrue(flatten([
+        for path in var.read : [
+          for store in var.installation.other_stores : startswith(path, "${store}/") && !startswith(path, local.kv)
+        ]
+      ]))
+      error_message = "A path in read is in the store of another installation. Write ~/ in place of that store in the pod's references. If you want to share it, set share_store to true in the module installation."
+    }
+    precondition {
       condition = local.is_kv2 || !anytrue(flatten([
         for path in local.read : [for name in ["data", "metadata", "subkeys"] : startswith(path, "${local.kv}${name}/")]
       ]))

@@ -22,9 +22,10 @@ variable "name" {
 variable "installation" {
   description = "The module `installation`, as a whole."
   type = object({
-    name       = string
-    kv_mount   = string
-    kv2_mounts = list(string)
+    name         = string
+    kv_mount     = string
+    kv2_mounts   = list(string)
+    other_stores = optional(list(string), [])
   })
   validation {
     condition     = can(regex("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$", var.installation.name))

@@ -20,6 +20,11 @@ output "kv2_mounts" {
   value       = local.kv2_mounts
 }
 
+output "other_stores" {
+  description = "The stores of the other installations in this Vault, unless share_store is set."
+  value       = local.other_stores
+}
+
 output "options" {
   description = "The inputs that the file repeats."
   value = {

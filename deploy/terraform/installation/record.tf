@@ -37,6 +37,12 @@ locals {
   may_take_over = local.is_new ? local.has_store : var.kv_mount == "secret" && var.name != "kubernetes-vault"
   unknown_users = [for name, store in local.stores : name if name != var.name && store == "" && local.may_take_over]
 
+  # No application may read these.
+  other_stores = var.share_store ? [] : [
+    for name, store in local.stores : coalesce(store, "secret")
+    if name != var.name && coalesce(store, "secret") != var.kv_mount
+  ]
+
   # The same for the cluster. The start of a key's text is the same in all keys of its type.
   key_ids  = [for key in local.public_keys : substr(regex("KEY-----([^-]+)", replace(key, "/\\s/", ""))[0], 44, 20)]
   jwks_url = var.jwks_url == null ? "" : var.jwks_url

@@ -241,7 +241,14 @@ async fn reads_another_store(sites: &Sites) -> Result<()> {
         format!("sed 's|^  store: own$|&\\n  {application}{keys}|' staging.yaml > edited.yaml && k apply edited.yaml")
     };
 
-    sites.refuses(&apply(""), "from the store of the installation production").await?;
+    let record = |store: &str| {
+        format!(r#"echo '{{"options": {{"kv_mount": "{store}"}}}}' | vault write sys/auth/production/tune -"#)
+    };
+    sites.production.run(&record("")).await?;
+    sites.refuses(&apply(""), "secret/ may be the store of the installation production").await?;
+    sites.production.run(&record("secret")).await?;
+
+    sites.refuses(&apply(""), "secret/ is the store of the installation production").await?;
     sites.production.run(&apply("\\n  sharesStore: true")).await?;
     // The policy has the rule now.
     sites.production.run(&apply("")).await?;

@@ -65,6 +65,17 @@ pub(super) async fn stores(_: &Testbed) -> Result<()> {
     shell.one(&format!("{read} staging-secret/shop/web")).await?;
     fails(&shell, &format!("{read} secret/data/shop/web"), "permission denied").await?;
 
+    // An application may name the first store too.
+    shell
+        .one(r#"cp $ROOT/main.tf own.tf && sed -i 's|^  name *= "web"$|&\nread = ["secret/shop/web"]|' $ROOT/main.tf"#)
+        .await?;
+    for recorded in ["", "secret"] {
+        record_store(&shell, "kubernetes-vault", recorded).await?;
+        plan_fails(&shell, "A path in read is in the store of another installation").await?;
+    }
+    set_inputs(&shell, &[NAME, own_store, "share_store = true"]).await?;
+    shell.one(&format!("{TOFU} plan | grep secret/data/shop/web && mv own.tf $ROOT/main.tf")).await?;
+
     // The modules of 0.9.0 may have recorded no store for either installation.
     set_inputs(&shell, &[NAME]).await?;
     record_store(&shell, "kubernetes-vault", "").await?;
@@ -89,7 +100,9 @@ pub(super) async fn late_checks(_: &Testbed) -> Result<()> {
     shell.one(&format!("{COPY} && {OTHER_KEYS} && echo '{NEW_STORE}' > $ROOT/store.tf")).await?;
     let edit = |inputs: &str| {
         let inputs = format!("{NAME}\\n{inputs}\\ndepends_on = [vault_mount.own]");
-        format!("sed -e '/kv_mount/d' -e 's/name *= .kubernetes-vault.$/{inputs}/' $FIRST/main.tf > $ROOT/main.tf")
+        format!(
+            "sed -e '/kv_mount/d; /secret.shared/d' -e 's/name *= .kubernetes-vault.$/{inputs}/' $FIRST/main.tf > $ROOT/main.tf"
+        )
     };
 
     shell.one(&edit(r#"kv_mount = "secret"\nservice_account_login = true"#)).await?;

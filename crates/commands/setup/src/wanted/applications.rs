@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::{MOUNTS, OBJECTS, Planner, is_kv2, record, teams};
+use super::{MOUNTS, OBJECTS, Planner, is_kv2, teams};
 use crate::failure::{Result, refuse};
 use crate::file::{Application, File, Login};
 use crate::names::split_application;
@@ -111,9 +111,8 @@ impl<'a> Planner<'a> {
 
         let mut readable = vec![own.clone(), format!("{own}/*")];
         for path in &application.read {
-            let api_path = self.api_path(path)?;
-            self.check_store_of(&format!("{namespace}.{name}"), path, &api_path)?;
-            readable.push(api_path);
+            self.check_store_of(&format!("{namespace}.{name}"), path)?;
+            readable.push(self.api_path(path)?);
         }
 
         let is_reserved = |path: &&String| {
@@ -128,31 +127,6 @@ impl<'a> Planner<'a> {
 
         let issued = application.issue.iter().map(|path| policy::rule(path, &["update"]));
         Ok(readable.iter().map(|path| policy::rule(path, &["read"])).chain(issued).collect())
-    }
-
-    /// A manifest from production may name its store. The pod in staging is then denied, and its error asks for this path.
-    fn check_store_of(&self, approle: &str, path: &str, api_path: &str) -> Result<()> {
-        let file = self.file;
-        let own = &file.installation.store;
-        if file.installation.shares_store || path.starts_with(&format!("{own}/")) {
-            return Ok(());
-        }
-
-        for (at, _) in path.match_indices('/') {
-            let store = &path[..at];
-            let Some(other) = record::other_user(self.seen, file.name(), store)? else { continue };
-
-            // An earlier grant stays, so that `apply` can still make other changes.
-            let granted = policy::rules(self.seen.policy(&file.policy_name(approle))?.unwrap_or_default());
-            if !granted.is_superset(&policy::rules(&policy::rule(api_path, &["read"]))) {
-                refuse!(
-                    "{approle} would read {path} from the store of the installation {other}. This cluster's store is {own}: \
-                     write ~/ in place of {store}/ in the pod's references. If you want to share that store, set \
-                     installation.sharesStore to true."
-                );
-            }
-        }
-        Ok(())
     }
 
     /// A policy needs the path of the API, which has `data/` in KV version 2.

@@ -6,6 +6,7 @@ pub(crate) mod administrator;
 pub(crate) mod applications;
 mod certificates;
 mod controller;
+mod other_stores;
 pub(crate) mod record;
 pub(crate) mod service_accounts;
 pub(crate) mod teams;
