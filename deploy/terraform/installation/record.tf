@@ -37,10 +37,12 @@ locals {
   may_take_over = local.is_new ? local.has_store : var.kv_mount == "secret" && var.name != "kubernetes-vault"
   unknown_users = [for name, store in local.stores : name if name != var.name && store == "" && local.may_take_over]
 
-  # No application may read these.
+  # No application may read these. An installation without a record may have any KV store.
+  of_others = [for name, store in local.stores : store if name != var.name]
   other_stores = var.share_store ? [] : [
-    for name, store in local.stores : coalesce(store, "secret")
-    if name != var.name && coalesce(store, "secret") != var.kv_mount
+    for path, mount in local.secrets_mounts : trimsuffix(path, "/")
+    if path != "${var.kv_mount}/" && contains(["kv", "generic"], mount.type) &&
+    (contains(local.of_others, trimsuffix(path, "/")) || contains(local.of_others, ""))
   ]
 
   # The same for the cluster. The start of a key's text is the same in all keys of its type.

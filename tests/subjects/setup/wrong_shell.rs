@@ -252,7 +252,16 @@ async fn reads_another_store(sites: &Sites) -> Result<()> {
     sites.production.run(&apply("\\n  sharesStore: true")).await?;
     // The policy has the rule now.
     sites.production.run(&apply("")).await?;
-    sites.production.run("k remove staging.yaml default.web").await.map(drop)
+    sites.production.run("k remove staging.yaml default.web").await?;
+
+    // So many earlier grants must not need a round of requests each.
+    let many = Vec::from_iter((0..120).map(|number| format!("a{number}: {{read: [secret/shop/web]}}"))).join(", ");
+    for keys in ["\\n  sharesStore: true", ""] {
+        let edit = format!("s|^  store: own$|&\\n  applications: {{default: {{{many}}}}}{keys}|");
+        sites.production.run(&format!("sed '{edit}' staging.yaml > edited.yaml && k apply edited.yaml")).await?;
+    }
+
+    Ok(())
 }
 
 async fn add_users_and_second_vault(sites: &Sites) -> Result<()> {

@@ -64,6 +64,11 @@ impl Observed {
         )))
     }
 
+    /// The decision then runs again. A refusal in a loop would end it early, and so cost a round for each item.
+    pub(crate) fn has_open_questions(&self) -> bool {
+        !self.open.borrow().is_empty()
+    }
+
     /// Runs a decision on fixed answers. Each other object is absent.
     #[cfg(test)]
     pub(crate) fn with(answers: impl IntoIterator<Item = (Question, Answer)>) -> Self {

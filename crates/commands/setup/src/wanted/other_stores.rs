@@ -22,9 +22,10 @@ impl Planner<'_> {
             let Some(whose) = self.other_owner(store)? else { continue };
 
             // An earlier grant stays, so that `apply` can still make other changes.
-            if !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, path) {
+            let is_new = !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, path);
+            if is_new && !self.seen.has_open_questions() {
                 refuse!(
-                    "{approle} would read {path}, but {store}/ {whose}. This cluster's store is {own}: write ~/ in place of \
+                    "{approle} would read {path}, but {store}/ {whose}. For this cluster's store, {own}/, write ~/ in place of \
                      {store}/ in the pod's references. If you want to share that store, set installation.sharesStore to true."
                 );
             }
@@ -44,8 +45,7 @@ impl Planner<'_> {
         }
 
         let other = record::unrecorded_user(self.seen, name, store)?;
-        Ok(other
-            .map(|other| format!("may be the store of the installation {other}, until `init` has adopted that one")))
+        Ok(other.map(|other| format!("may be the store of the installation {other}, which has no record of its own")))
     }
 }
 
