@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use support::installation::controller::documents;
+use support::installation::controller::{documents, json_stream};
 use support::paths::repository;
 use testbed::{fake_pods, poll_until};
 use tokio::process::Command;
@@ -75,7 +75,7 @@ pub(crate) async fn bind_policies(rig: &Rig, namespace: &str) -> Result<()> {
     }
 
     let path = rig.bed.directory().join("policies.json");
-    std::fs::write(&path, json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string())?;
+    std::fs::write(&path, json_stream(&objects))?;
     rig.bed.kubectl(&["create", "-f", &path.display().to_string()]).await.map(drop)
 }
 

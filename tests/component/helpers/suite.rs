@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::fake_pods::simulated_ip;
 use testbed::{ControllerPolicy, Testbed, TokenRole, Vault, VaultOptions, poll_until};
 
@@ -59,7 +60,7 @@ impl Suite {
 
     /// Applies a list of objects.
     pub(crate) async fn apply(&self, items: Value) -> Result<()> {
-        let path = self.file("objects", json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+        let path = self.file("objects", json_stream(items.as_array().context("no list of objects")?))?;
         self.bed.kubectl(&["apply", "-f", &path.display().to_string()]).await.map(drop)
     }
 

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::Testbed;
 
 use super::ensure_refused;
@@ -115,7 +116,7 @@ async fn signed(bed: &Testbed) -> Result<()> {
     };
     let (issuer, certificate) = (&take("Issuer")?["vault"], take("Certificate")?);
 
-    let rbac = file(bed, "rbac.json", &json!({"apiVersion": "v1", "kind": "List", "items": own}).to_string())?;
+    let rbac = file(bed, "rbac.json", &json_stream(own))?;
     bed.kubectl(&["apply", "--validate=strict", "-f", &rbac]).await?;
 
     // A JSON string is also a word of the shell.

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use support::pages::block;
 use testbed::Testbed;
 
@@ -117,7 +118,7 @@ async fn network_rules(bed: &Testbed) -> Result<()> {
         // As an upgrade, so that the pod of `helm test` is among them.
         let all = objects(&[&values, ingress, watch, BINDING, "--is-upgrade"])?;
         let policies: Vec<&Value> = all.iter().filter(|object| object["kind"] == "NetworkPolicy").collect();
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": policies}).to_string();
+        let list = json_stream(policies.iter().copied());
         let list =
             file(bed, "policies.json", &list.replace(r#""namespace":"kubernetes-vault""#, r#""namespace":"default""#))?;
         bed.kubectl(&["create", "--dry-run=server", "--validate=strict", "-f", &list]).await?;

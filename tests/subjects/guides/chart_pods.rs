@@ -3,6 +3,7 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
@@ -26,7 +27,7 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
         on_old_node(34),
     ];
     let items = [&[secret][..], &pods].concat();
-    let path = file(bed, "chart.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+    let path = file(bed, "chart.json", &json_stream(&items))?;
     shell.one(&format!("vault kv put secret/shop/web/db password=one && kubectl -n shop create -f '{path}'")).await?;
 
     wait_for_log(bed, "resolved", "one it's password: \"one\"\n").await?;

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
 use super::{Release, container, names, pod, with_release};
@@ -15,7 +16,7 @@ const REFERENCE: &str = "vault:secret/a#b";
 pub(super) async fn with_conditions(bed: &Testbed) -> Result<()> {
     let version = bed.control_plane().mutating_policy_version();
     let items = OTHERS.map(|name| policy(version, name)).concat();
-    let path = file(bed, "others.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+    let path = file(bed, "others.json", &json_stream(&items))?;
     bed.kubectl(&["create", "-f", &path]).await?;
 
     let result = with_release(bed, "beside", &["--set=injection.imagePullSecrets[0].name=ours"], all_lists).await;

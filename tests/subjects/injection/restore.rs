@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, Result, bail, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
 use super::{container, dry_run, from_secret, pod, with_release};
@@ -59,7 +60,7 @@ async fn leaves_other_pods_alone(bed: &Testbed, namespace: &str, mut ours: Value
     let mut orders = BTreeSet::new();
 
     for round in 0..ROUNDS_MAX {
-        bed.kubectl(&["apply", "-f", &file(bed, "copies-a-list.json", &other_policy(bed, round).to_string())?]).await?;
+        bed.kubectl(&["apply", "-f", &file(bed, "copies-a-list.json", &other_policy(bed, round))?]).await?;
         orders.insert(
             poll_until("the other policy", LIMIT, async || {
                 let stored = dry_run(bed, namespace, &ours).await?.map_err(anyhow::Error::msg)?;
@@ -79,7 +80,7 @@ async fn leaves_other_pods_alone(bed: &Testbed, namespace: &str, mut ours: Value
     bail!("the policies had only one order: {orders:?}")
 }
 
-fn other_policy(bed: &Testbed, round: usize) -> Value {
+fn other_policy(bed: &Testbed, round: usize) -> String {
     let patch = format!(
         "object.metadata.labels['copies-a-list'] == 'yes'
           ? [JSONPatch{{op: 'add', path: '/spec/containers/0/args', value: object.spec.containers[0].command}}]
@@ -101,7 +102,7 @@ fn other_policy(bed: &Testbed, round: usize) -> Value {
         ("MutatingAdmissionPolicyBinding", json!({"policyName": "copies-a-list"})),
     ]
     .map(|(kind, spec)| json!({"apiVersion": api, "kind": kind, "metadata": {"name": "copies-a-list"}, "spec": spec}));
-    json!({"apiVersion": "v1", "kind": "List", "items": items})
+    json_stream(&items)
 }
 
 fn list(value: &mut Value) -> Result<&mut Vec<Value>> {

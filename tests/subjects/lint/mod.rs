@@ -7,6 +7,7 @@ mod recipes;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use support::pages::block;
 use support::paths::repository;
 use testbed::{Testbed, poll_until};
@@ -112,7 +113,7 @@ async fn warns_of_pods_without_lint(bed: &Testbed, shell: &Shell) -> Result<()> 
         pod("unlabelled", json!({"annotations": {"pod.boostport.com/vault-resolve": "secret/db"}}), ""),
         pod("flag", json!({"labels": {"pod.boostport.com/vault-approle": "shop.blog"}}), "--key=${vault:secret/a#k}"),
     ];
-    let list = file(bed, "pods.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+    let list = file(bed, "pods.json", &json_stream(&items))?;
     bed.kubectl(&["-n", "shop", "create", "-f", &list]).await?;
     wait_for(shell, "get events --field-selector reason=PodNotInjected", "pod/unlabelled").await?;
     wait_for(shell, "get pod flag -o jsonpath={.status.initContainerStatuses}", "write $(NAME) in the argument")

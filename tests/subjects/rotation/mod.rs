@@ -11,6 +11,7 @@ mod workloads;
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
@@ -85,8 +86,7 @@ pub(crate) async fn apply(bed: &Testbed, objects: &[Value]) -> Result<()> {
         workload["metadata"]["annotations"]["pod.boostport.com/vault-unresolved-references"] = json!("ignore");
     }
 
-    let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
-    bed.kubectl(&["-n", NAMESPACE, "apply", "-f", &file(bed, "rotation.json", &list.to_string())?]).await.map(drop)
+    bed.kubectl(&["-n", NAMESPACE, "apply", "-f", &file(bed, "rotation.json", &json_stream(&objects))?]).await.map(drop)
 }
 
 /// `path`: of a collection, with `{}` for the namespace.

@@ -24,12 +24,13 @@ const ADD_STORE: &str = r#"vault secrets enable -path=teams/staging kv-v2 &&
 pub(super) async fn each(bed: &Testbed) -> Result<()> {
     let result = with_installation(bed, async |shell| {
         shell.one(ADD_STORE).await?;
+        // The client must read a List. kubectl does not validate it, for the reason that `json_stream` gives.
         let release = json!({"apiVersion": "v1", "kind": "List", "items": objects()});
         shell.one(&format!("cat > release.json <<'END'\n{release}\nEND")).await?;
 
         for (store, colour, other) in [("secret", "red", "teams/staging"), ("teams/staging", "green", "secret")] {
             set_store(shell, store).await?;
-            shell.one(&format!("kubectl -n {NAMESPACE} create -f release.json")).await?;
+            shell.one(&format!("kubectl -n {NAMESPACE} create --validate=false -f release.json")).await?;
             for pod in LOGINS {
                 let log = format!(
                     "kubectl -n {NAMESPACE} logs {pod} -c app | grep -x '{colour} is:{colour} {colour}in:{colour}'"
@@ -52,7 +53,7 @@ async fn set_store(shell: &Shell, store: &str) -> Result<()> {
     let upgrade = "helm upgrade kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --reuse-values";
     shell.one(&format!("{upgrade} --set installation.store={store}")).await?;
 
-    let create = format!("kubectl -n {NAMESPACE} create -f release.json --dry-run=server -o yaml");
+    let create = format!("kubectl -n {NAMESPACE} create --validate=false -f release.json --dry-run=server -o yaml");
     // Each of the two pods has an init container and a sidecar.
     let admitted = format!("{create} | grep -c 'value: {store}$' | grep -x 4");
     poll_until(&admitted, LIMIT, async || Ok(shell.one(&admitted).await.ok())).await.map(drop)

@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, Vault};
 
 use super::objects::{self, Objects};
@@ -97,8 +98,8 @@ pub(super) async fn restore(bed: &Testbed, shell: &Shell, directory: &Path) -> R
     }
 
     let (namespaces, others): (Vec<_>, Vec<_>) = wanted.cluster.values().partition(|one| one["kind"] == "Namespace");
-    let list = json!({"apiVersion": "v1", "kind": "List", "items": ([namespaces, others].concat())});
-    bed.kubectl(&["create", "-f", &file(bed, "recorded.json", &list.to_string())?]).await?;
+    let objects = json_stream([namespaces, others].concat());
+    bed.kubectl(&["create", "-f", &file(bed, "recorded.json", &objects)?]).await?;
 
     let found = read(bed, shell).await?;
     ensure_restored(&wanted.mounts, &found.mounts)?;

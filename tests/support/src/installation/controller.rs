@@ -161,6 +161,14 @@ pub fn documents(manifest: &str) -> Result<Vec<Value>> {
         .collect()
 }
 
+/// Several objects in one file for kubectl.
+///
+/// For a `kind: List`, kubectl requests the whole OpenAPI v2 document, and waits at most 32 s. A busy API server can
+/// need longer to build it.
+pub fn json_stream<'a>(objects: impl IntoIterator<Item = &'a Value>) -> String {
+    objects.into_iter().map(Value::to_string).collect::<Vec<_>>().join("\n")
+}
+
 /// As `kubernetes-vault manifests --namespace` does.
 pub fn rename(object: &mut Value, namespace: &str, rbac: Rbac) {
     let kind = object["kind"].as_str().unwrap_or_default().to_owned();
