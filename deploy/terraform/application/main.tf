@@ -36,10 +36,11 @@ resource "vault_policy" "application" {
     precondition {
       condition = !anytrue(flatten([
         for path in var.read : [
-          for store in var.installation.other_stores : startswith(path, "${store}/") && !startswith(path, local.kv)
-        ]
+          for store in var.installation.other_stores :
+          startswith(path, "${store}/") || (endswith(path, "*") && startswith("${store}/", trimsuffix(path, "*")))
+        ] if !startswith(path, local.kv)
       ]))
-      error_message = "A path in read is in the store of another installation. Write ~/ in place of that store in the pod's references. If you want to share it, set share_store to true in the module installation."
+      error_message = "A path in read reaches a store that may belong to another installation: one of ${join(", ", var.installation.other_stores)}. Write ~/ in place of that store in the pod's references. If you want to share it, set share_store to true in the module installation. If the other installation is from 0.9.0 and has another store, upgrade it first, with -target=module.installation."
     }
     precondition {
       condition = local.is_kv2 || !anytrue(flatten([

@@ -39,10 +39,12 @@ locals {
 
   # No application may read these. An installation without a record may have any KV store.
   of_others = [for name, store in local.stores : store if name != var.name]
-  other_stores = var.share_store ? [] : [
+  may_be_of_others = [
     for path, mount in local.secrets_mounts : trimsuffix(path, "/")
-    if path != "${var.kv_mount}/" && contains(["kv", "generic"], mount.type) &&
-    (contains(local.of_others, trimsuffix(path, "/")) || contains(local.of_others, ""))
+    if contains(local.of_others, "") && contains(["kv", "generic"], mount.type)
+  ]
+  other_stores = var.share_store ? [] : [
+    for store in compact(concat(local.of_others, local.may_be_of_others)) : store if store != var.kv_mount
   ]
 
   # The same for the cluster. The start of a key's text is the same in all keys of its type.

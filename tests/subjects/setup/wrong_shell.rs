@@ -246,6 +246,13 @@ async fn reads_another_store(sites: &Sites) -> Result<()> {
     };
     sites.production.run(&record("")).await?;
     sites.refuses(&apply(""), "secret/ may be the store of the installation production").await?;
+
+    // A wildcard also reaches the stores below it, and a store that is mounted later.
+    let above = |keys: &str| apply(keys).replace("secret/shop/web", "teams/*");
+    sites.production.run(&record("teams/production")).await?;
+    sites.refuses(&above(""), "teams/production/ is the store of the installation production").await?;
+    sites.production.run(&above("\\n  sharesStore: true")).await?;
+    sites.production.run(&above("")).await?;
     sites.production.run(&record("secret")).await?;
 
     sites.refuses(&apply(""), "secret/ is the store of the installation production").await?;

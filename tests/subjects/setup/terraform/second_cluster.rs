@@ -1,6 +1,6 @@
 //! A second installation gets neither the store nor the cluster of the first.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde_json::json;
 use testbed::Testbed;
 
@@ -66,13 +66,22 @@ pub(super) async fn stores(_: &Testbed) -> Result<()> {
     fails(&shell, &format!("{read} secret/data/shop/web"), "permission denied").await?;
 
     // An application may name the first store too.
-    shell
-        .one(r#"cp $ROOT/main.tf own.tf && sed -i 's|^  name *= "web"$|&\nread = ["secret/shop/web"]|' $ROOT/main.tf"#)
-        .await?;
-    for recorded in ["", "secret"] {
+    shell.one("cp $ROOT/main.tf own.tf").await?;
+    for (recorded, path) in [
+        // This store is not mounted yet.
+        ("teams/production", "teams/production/shop/web"),
+        ("teams/production", "teams/*"),
+        ("secret", "secret/shop/web"),
+        ("", "secret/shop/web"),
+    ] {
         record_store(&shell, "kubernetes-vault", recorded).await?;
-        plan_fails(&shell, "A path in read is in the store of another installation").await?;
+        shell.one(&format!(r#"sed 's|^  name *= "web"$|&\nread = ["{path}"]|' own.tf > $ROOT/main.tf"#)).await?;
+        plan_fails(&shell, "A path in read reaches").await.with_context(|| format!("{path} and {recorded:?}"))?;
     }
+
+    // Two installations without a record must not wait for each other.
+    shell.one(&format!("{TOFU} apply -target=module.installation")).await?;
+    record_store(&shell, "kubernetes-vault", "secret").await?;
     set_inputs(&shell, &[NAME, own_store, "share_store = true"]).await?;
     shell.one(&format!("{TOFU} plan | grep secret/data/shop/web && mv own.tf $ROOT/main.tf")).await?;
 

@@ -2,7 +2,9 @@
 //!
 //! A manifest from production may name its store. The pod in staging is then denied, and its error asks for that path.
 
-use super::{Planner, is_kv, record};
+use std::collections::BTreeSet;
+
+use super::{Planner, is_kv, is_kv2, record};
 use crate::failure::{Result, refuse};
 use crate::policy;
 
@@ -17,12 +19,15 @@ impl Planner<'_> {
             return Ok(());
         }
 
-        for (at, _) in path.match_indices('/') {
-            let store = &path[..at];
+        for store in self.possible_stores()? {
+            if store == &**own || !reaches(path, store) {
+                continue;
+            }
             let Some(whose) = self.other_owner(store)? else { continue };
 
             // An earlier grant stays, so that `apply` can still make other changes.
-            let is_new = !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, path);
+            let is_kv2 = self.seen.secrets_mount(store)?.is_some_and(is_kv2);
+            let is_new = !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, is_kv2, path);
             if is_new && !self.seen.has_open_questions() {
                 refuse!(
                     "{approle} would read {path}, but {store}/ {whose}. For this cluster's store, {own}/, write ~/ in place of \
@@ -32,6 +37,16 @@ impl Planner<'_> {
         }
 
         Ok(())
+    }
+
+    /// A recorded store may be mounted later.
+    fn possible_stores(&self) -> Result<BTreeSet<&str>> {
+        let mut stores: BTreeSet<&str> = self.seen.secrets_mounts()?.map(|(path, _)| path).collect();
+        for name in record::installations(self.seen)? {
+            stores.insert(record::recorded(self.seen, name, record::STORE)?);
+        }
+
+        Ok(stores)
     }
 
     /// Returns words for the refusal. An installation of 0.9.0 may have no record of its store.
@@ -49,19 +64,27 @@ impl Planner<'_> {
     }
 }
 
-/// Whether the policy already allows this read, in either version of KV.
-fn is_granted(policy: &str, store: &str, path: &str) -> bool {
-    let in_store = |path: &str| {
-        let rest = path.strip_prefix(store)?.strip_prefix('/')?;
-        Some(rest.strip_prefix("data/").unwrap_or(rest).to_owned())
+/// A path is in a store, or has a wildcard above it.
+fn reaches(path: &str, store: &str) -> bool {
+    let store = format!("{store}/");
+
+    path.starts_with(&store) || path.strip_suffix('*').is_some_and(|start| store.starts_with(start))
+}
+
+/// Whether the policy already allows this read. A rule from before an upgrade to KV version 2 counts too.
+fn is_granted(policy: &str, store: &str, is_kv2: bool, path: &str) -> bool {
+    let in_data = format!("{store}/data/");
+    let without_data = |path: &str| match path.strip_prefix(&in_data) {
+        Some(rest) if is_kv2 => format!("{store}/{rest}"),
+        _ => path.to_owned(),
     };
-    let wanted = in_store(path).unwrap_or_default();
+    let wanted = without_data(path);
 
     for rule in policy::rules(policy) {
         let Some((granted, _)) = policy::grant(&rule).filter(|(_, capabilities)| capabilities == "read") else {
             continue;
         };
-        let Some(granted) = in_store(granted) else { continue };
+        let granted = without_data(granted);
 
         if granted == wanted || granted.strip_suffix('*').is_some_and(|start| wanted.starts_with(start)) {
             return true;
@@ -75,15 +98,25 @@ fn is_granted(policy: &str, store: &str, path: &str) -> bool {
 mod tests {
     use super::*;
 
+    fn covers(is_kv2: bool, granted: &str, path: &str) -> bool {
+        is_granted(&policy::rule(granted, &["read"]), "kv", is_kv2, path)
+    }
+
     #[test]
     fn earlier_grant_covers_a_narrower_path_and_an_upgraded_store() {
-        let covers = |granted: &str, path: &str| is_granted(&policy::rule(granted, &["read"]), "kv", path);
+        let covers = |granted: &str, path: &str| covers(true, granted, path);
 
         assert!(covers("kv/data/shared/*", "kv/shared/db") && covers("kv/data/shared/*", "kv/shared/*"));
         assert!(covers("kv/shared/db", "kv/shared/db") && covers("kv/shared/db", "kv/data/shared/db"));
 
         assert!(!covers("kv/data/shared/db", "kv/shared/*") && !covers("kv/data/shared/*", "kv/shop/web"));
         assert!(!covers("kv2/data/shared/*", "kv/shared/db"));
-        assert!(!is_granted(&policy::rule("kv/data/a", &["deny"]), "kv", "kv/a"));
+        assert!(!is_granted(&policy::rule("kv/data/a", &["deny"]), "kv", true, "kv/a"));
+    }
+
+    #[test]
+    fn data_is_a_plain_folder_in_version_1() {
+        assert!(covers(false, "kv/data/*", "kv/data/a"));
+        assert!(!covers(false, "kv/data/*", "kv/*"));
     }
 }
