@@ -40,7 +40,7 @@ resource "vault_policy" "application" {
           startswith(path, "${store}/") || (endswith(path, "*") && startswith("${store}/", trimsuffix(path, "*")))
         ] if !startswith(path, local.kv)
       ]))
-      error_message = "A path in read reaches a store that may belong to another installation: one of ${join(", ", var.installation.other_stores)}. Write ~/ in place of that store in the pod's references. If you want to share it, set share_store to true in the module installation. If the other installation is from 0.9.0 and has another store, upgrade it first, with -target=module.installation."
+      error_message = "A path in read reaches a store that may belong to another installation: one of ${join(", ", var.installation.other_stores)}. Remove that path, or make it narrower. For this cluster's store, write ~/ in the pod's references. If you want to share the other store, set share_store to true in the module installation. If the other installation has recorded no store, upgrade it first. With Terraform, use -target=module.installation."
     }
     precondition {
       condition = local.is_kv2 || !anytrue(flatten([

@@ -44,7 +44,7 @@ locals {
     if contains(local.of_others, "") && contains(["kv", "generic"], mount.type)
   ]
   other_stores = var.share_store ? [] : [
-    for store in compact(concat(local.of_others, local.may_be_of_others)) : store if store != var.kv_mount
+    for store in distinct(compact(concat(local.of_others, local.may_be_of_others))) : store if store != var.kv_mount
   ]
 
   # The same for the cluster. The start of a key's text is the same in all keys of its type.

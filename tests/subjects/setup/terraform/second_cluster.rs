@@ -79,7 +79,7 @@ pub(super) async fn stores(_: &Testbed) -> Result<()> {
         plan_fails(&shell, "A path in read reaches").await.with_context(|| format!("{path} and {recorded:?}"))?;
     }
 
-    // Two installations without a record must not wait for each other.
+    // The remedy in that message works despite such a path.
     shell.one(&format!("{TOFU} apply -target=module.installation")).await?;
     record_store(&shell, "kubernetes-vault", "secret").await?;
     set_inputs(&shell, &[NAME, own_store, "share_store = true"]).await?;

@@ -26,12 +26,13 @@ impl Planner<'_> {
             let Some(whose) = self.other_owner(store)? else { continue };
 
             // An earlier grant stays, so that `apply` can still make other changes.
-            let is_kv2 = self.seen.secrets_mount(store)?.is_some_and(is_kv2);
+            let is_kv2 = self.seen.secrets_mount(store)?.is_none_or(is_kv2);
             let is_new = !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, is_kv2, path);
             if is_new && !self.seen.has_open_questions() {
                 refuse!(
-                    "{approle} would read {path}, but {store}/ {whose}. For this cluster's store, {own}/, write ~/ in place of \
-                     {store}/ in the pod's references. If you want to share that store, set installation.sharesStore to true."
+                    "{approle} would read {path}, but {store}/ {whose}. Remove that path, or make it narrower. For this \
+                     cluster's store, {own}/, write ~/ in the pod's references. If you want to share the other store, set \
+                     installation.sharesStore to true."
                 );
             }
         }
@@ -73,6 +74,11 @@ fn reaches(path: &str, store: &str) -> bool {
 
 /// Whether the policy already allows this read. A rule from before an upgrade to KV version 2 counts too.
 fn is_granted(policy: &str, store: &str, is_kv2: bool, path: &str) -> bool {
+    // `apply` would remove such a rule, which may be all that protects the store.
+    if policy.contains("\"deny\"") {
+        return false;
+    }
+
     let in_data = format!("{store}/data/");
     let without_data = |path: &str| match path.strip_prefix(&in_data) {
         Some(rest) if is_kv2 => format!("{store}/{rest}"),
@@ -112,6 +118,13 @@ mod tests {
         assert!(!covers("kv/data/shared/db", "kv/shared/*") && !covers("kv/data/shared/*", "kv/shop/web"));
         assert!(!covers("kv2/data/shared/*", "kv/shared/db"));
         assert!(!is_granted(&policy::rule("kv/data/a", &["deny"]), "kv", true, "kv/a"));
+    }
+
+    #[test]
+    fn grant_beside_a_denial_does_not_count() {
+        let policy = policy::rule("teams/*", &["read"]) + &policy::rule("teams/production/*", &["deny"]);
+
+        assert!(!is_granted(&policy, "teams/production", true, "teams/production/shop/web"));
     }
 
     #[test]
