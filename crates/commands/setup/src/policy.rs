@@ -48,6 +48,11 @@ pub(crate) fn grant(rule: &str) -> Option<(&str, String)> {
     Some((path, list.replace('"', "")))
 }
 
+/// Only a final `*` is a wildcard.
+pub(crate) fn matches(pattern: &str, value: &str) -> bool {
+    pattern.strip_suffix('*').map_or(value == pattern, |start| value.starts_with(start))
+}
+
 /// Returns a line for each rule that goes or comes.
 pub(crate) fn differences(old: &str, new: &str) -> Vec<String> {
     let old = rules(old);

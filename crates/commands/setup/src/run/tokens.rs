@@ -85,10 +85,7 @@ impl Run<'_> {
             return true;
         }
 
-        let has = |(key, pattern): &(&str, String)| {
-            let value = text(&token["meta"][key]);
-            pattern.strip_suffix('*').map_or(value == pattern, |start| value.starts_with(start))
-        };
+        let has = |(key, pattern): &(&str, String)| crate::policy::matches(pattern, text(&token["meta"][key]));
         is_login && logins.metadata.iter().any(|entries| entries.iter().all(has))
     }
 

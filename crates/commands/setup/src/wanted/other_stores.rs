@@ -69,7 +69,7 @@ impl Planner<'_> {
 fn reaches(path: &str, store: &str) -> bool {
     let store = format!("{store}/");
 
-    path.starts_with(&store) || path.strip_suffix('*').is_some_and(|start| store.starts_with(start))
+    path.starts_with(&store) || policy::matches(path, &store)
 }
 
 /// Whether the policy already allows this read. A rule from before an upgrade to KV version 2 counts too.
@@ -90,9 +90,8 @@ fn is_granted(policy: &str, store: &str, is_kv2: bool, path: &str) -> bool {
         let Some((granted, _)) = policy::grant(&rule).filter(|(_, capabilities)| capabilities == "read") else {
             continue;
         };
-        let granted = without_data(granted);
 
-        if granted == wanted || granted.strip_suffix('*').is_some_and(|start| wanted.starts_with(start)) {
+        if policy::matches(&without_data(granted), &wanted) {
             return true;
         }
     }
