@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
@@ -24,13 +25,14 @@ const ADD_STORE: &str = r#"vault secrets enable -path=teams/staging kv-v2 &&
 pub(super) async fn each(bed: &Testbed) -> Result<()> {
     let result = with_installation(bed, async |shell| {
         shell.one(ADD_STORE).await?;
-        // The client must read a List. kubectl does not validate it, for the reason that `json_stream` gives.
+        // The client must read a List, and kubectl gets the same objects as a stream.
         let release = json!({"apiVersion": "v1", "kind": "List", "items": objects()});
         shell.one(&format!("cat > release.json <<'END'\n{release}\nEND")).await?;
+        shell.one(&format!("cat > stream.json <<'END'\n{}\nEND", json_stream(&objects()))).await?;
 
         for (store, colour, other) in [("secret", "red", "teams/staging"), ("teams/staging", "green", "secret")] {
             set_store(shell, store).await?;
-            shell.one(&format!("kubectl -n {NAMESPACE} create --validate=false -f release.json")).await?;
+            shell.one(&format!("kubectl -n {NAMESPACE} create -f stream.json")).await?;
             for pod in LOGINS {
                 let log = format!(
                     "kubectl -n {NAMESPACE} logs {pod} -c app | grep -x '{colour} is:{colour} {colour}in:{colour}'"
@@ -39,7 +41,7 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
             }
 
             judges(shell, store, other).await?;
-            shell.one(&format!("kubectl -n {NAMESPACE} delete -f release.json")).await?;
+            shell.one(&format!("kubectl -n {NAMESPACE} delete -f stream.json")).await?;
         }
 
         secrets(shell, "'~/rotation/default'", 2, "in place of ~").await?;
@@ -53,7 +55,7 @@ async fn set_store(shell: &Shell, store: &str) -> Result<()> {
     let upgrade = "helm upgrade kubernetes-vault charts/kubernetes-vault -n kubernetes-vault --reuse-values";
     shell.one(&format!("{upgrade} --set installation.store={store}")).await?;
 
-    let create = format!("kubectl -n {NAMESPACE} create --validate=false -f release.json --dry-run=server -o yaml");
+    let create = format!("kubectl -n {NAMESPACE} create -f stream.json --dry-run=server -o yaml");
     // Each of the two pods has an init container and a sidecar.
     let admitted = format!("{create} | grep -c 'value: {store}$' | grep -x 4");
     poll_until(&admitted, LIMIT, async || Ok(shell.one(&admitted).await.ok())).await.map(drop)

@@ -117,6 +117,7 @@ mod tests {
         assert!(!covers("kv/data/shared/db", "kv/shared/*") && !covers("kv/data/shared/*", "kv/shop/web"));
         assert!(!covers("kv2/data/shared/*", "kv/shared/db"));
         assert!(!is_granted(&policy::rule("kv/data/a", &["deny"]), "kv", true, "kv/a"));
+        assert!(!is_granted(&policy::rule("kv/data/a", &["update"]), "kv", true, "kv/a"));
     }
 
     #[test]
