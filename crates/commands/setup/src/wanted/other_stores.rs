@@ -26,7 +26,7 @@ impl Planner<'_> {
             let Some(whose) = self.other_owner(store)? else { continue };
 
             // An earlier grant stays, so that `apply` can still make other changes.
-            let is_kv2 = self.seen.secrets_mount(store)?.is_none_or(is_kv2);
+            let is_kv2 = self.seen.secrets_mount(store)?.is_some_and(is_kv2);
             let is_new = !is_granted(self.seen.policy(&policy)?.unwrap_or_default(), store, is_kv2, path);
             if is_new && !self.seen.has_open_questions() {
                 refuse!(
@@ -73,12 +73,9 @@ fn reaches(path: &str, store: &str) -> bool {
 }
 
 /// Whether the policy already allows this read. A rule from before an upgrade to KV version 2 counts too.
+///
+/// Vault uses only the most specific rule. So any other kind of rule may protect the store, and `apply` would remove it.
 fn is_granted(policy: &str, store: &str, is_kv2: bool, path: &str) -> bool {
-    // `apply` would remove such a rule, which may be all that protects the store.
-    if policy.contains("\"deny\"") {
-        return false;
-    }
-
     let in_data = format!("{store}/data/");
     let without_data = |path: &str| match path.strip_prefix(&in_data) {
         Some(rest) if is_kv2 => format!("{store}/{rest}"),
@@ -86,17 +83,18 @@ fn is_granted(policy: &str, store: &str, is_kv2: bool, path: &str) -> bool {
     };
     let wanted = without_data(path);
 
+    let mut is_covered = false;
     for rule in policy::rules(policy) {
-        let Some((granted, _)) = policy::grant(&rule).filter(|(_, capabilities)| capabilities == "read") else {
-            continue;
-        };
+        let Some((granted, capabilities)) = policy::grant(&rule) else { return false };
 
-        if policy::matches(&without_data(granted), &wanted) {
-            return true;
+        if capabilities == "read" {
+            is_covered |= policy::matches(&without_data(granted), &wanted);
+        } else if reaches(granted, store) || granted.contains('+') {
+            return false;
         }
     }
 
-    false
+    is_covered
 }
 
 #[cfg(test)]
@@ -122,9 +120,20 @@ mod tests {
 
     #[test]
     fn grant_beside_a_denial_does_not_count() {
-        let policy = policy::rule("teams/*", &["read"]) + &policy::rule("teams/production/*", &["deny"]);
+        let counts_beside = |other: &str| {
+            let policy = policy::rule("teams/*", &["read"]) + other;
+            is_granted(&policy, "teams/production", true, "teams/production/shop/web")
+        };
 
-        assert!(!is_granted(&policy, "teams/production", true, "teams/production/shop/web"));
+        for path in ["teams/production/*", "teams/prod*", "teams/+/data/*"] {
+            for capabilities in [&["deny"][..], &["list"], &[]] {
+                assert!(!counts_beside(&policy::rule(path, capabilities)), "{path} with {capabilities:?}");
+            }
+        }
+        assert!(!counts_beside(r#"path "teams/production/*" { policy = "deny" }"#));
+
+        assert!(counts_beside(&policy::rule("pki/issue/web", &["update"])));
+        assert!(counts_beside(&policy::rule("sys/tools/*", &["deny"])));
     }
 
     #[test]
