@@ -83,7 +83,7 @@ async fn each_panel_of_the_dashboard_has_data(suite: &Suite) -> Result<()> {
 
 /// The title and the query of each panel, with Grafana's variables replaced.
 fn queries() -> Result<Vec<(String, String)>> {
-    let path = repository().join("deploy/monitoring/dashboard.json");
+    let path = repository().join("charts/kubernetes-vault/monitoring/dashboard.json");
     let dashboard: Value = serde_json::from_str(&std::fs::read_to_string(path)?)?;
     let mut queries = Vec::new();
     for panel in dashboard["panels"].as_array().context("no panels")? {

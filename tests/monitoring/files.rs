@@ -8,11 +8,11 @@ use serde_yaml::Value;
 
 use crate::helpers::{descriptions, path, promtool, read};
 
-const RULES: &str = "deploy/monitoring/rules.yaml";
+const RULES: &str = "charts/kubernetes-vault/monitoring/rules.yaml";
 const CASES: &str = "deploy/monitoring/rules-test.yaml";
-const WATCHER_RULES: &str = "deploy/monitoring/watcher-rules.yaml";
+const WATCHER_RULES: &str = "charts/kubernetes-vault/monitoring/watcher-rules.yaml";
 const WATCHER_CASES: &str = "deploy/monitoring/watcher-rules-test.yaml";
-const DASHBOARD: &str = "deploy/monitoring/dashboard.json";
+const DASHBOARD: &str = "charts/kubernetes-vault/monitoring/dashboard.json";
 const RUNBOOKS: &str = "docs/runbooks.md";
 
 fn text<'a>(value: &'a Value, key: &str) -> &'a str {

@@ -66,6 +66,5 @@ metadata:
   {{- include "kubernetes-vault.metadata" (dict "root" . "name" (printf "%s-dashboard" .Values.fullnameOverride) "labels" .Values.grafanaDashboard.labels) | nindent 2 }}
 data:
   # Grafana's sidecar writes the keys of all ConfigMaps into one directory.
-  {{- /* The first line says that the file is a copy, which does not concern Grafana. */}}
-  kubernetes-vault.json: {{ regexReplaceAll "^.*" (.Files.Get "monitoring/dashboard.json") "{" | toJson }}
+  kubernetes-vault.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
 {{- end }}

@@ -21,12 +21,12 @@ pub(super) fn agree() -> Result<()> {
     let known = POLICY_ANNOTATIONS.into_iter().chain([ROLE_ANNOTATION]).filter(|name| !WRITTEN.contains(name));
     let known: BTreeSet<String> = known.map(|name| name.replace(PREFIX, "")).collect();
 
-    let validating = read("crates/admission-policies/injection/validating.yaml")?;
+    let validating = read("charts/kubernetes-vault/injection/validating.yaml")?;
     let mut accepted = names(between(&validating, "- name: options", "]")?, "'vault-([a-z-]+)'")?;
     accepted.extend(LOGINS.map(String::from));
 
-    let mut mutating = read("crates/admission-policies/injection/mutating.yaml")?;
-    for file in std::fs::read_dir(repository().join("crates/admission-policies/injection/mutating"))? {
+    let mut mutating = read("charts/kubernetes-vault/injection/mutating.yaml")?;
+    for file in std::fs::read_dir(repository().join("charts/kubernetes-vault/injection/mutating"))? {
         mutating += &std::fs::read_to_string(file?.path())?;
     }
     let mut used = names(

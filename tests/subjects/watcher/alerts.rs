@@ -203,7 +203,7 @@ async fn check_metrics(address: &str, prometheus: &Prometheus) -> Result<()> {
     let mut series = page.lines().filter(|line| !line.starts_with('#'));
     ensure!(series.all(|line| !line.contains('/') && !line.contains("password")), "{page}");
 
-    let dashboard = std::fs::read_to_string(repository().join("deploy/monitoring/dashboard.json"))?;
+    let dashboard = std::fs::read_to_string(repository().join("charts/kubernetes-vault/monitoring/dashboard.json"))?;
     let dashboard: Value = serde_json::from_str(&dashboard)?;
 
     // The first panel is the title of their row.

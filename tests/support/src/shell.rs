@@ -68,8 +68,11 @@ impl Shell {
         symlink(root.join("deploy"), images.join("deploy"))?;
 
         let chart = root.join("charts/kubernetes-vault");
-        let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(images).status()?;
+        let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(&images).status()?;
         ensure!(copied.success(), "cp: {copied}");
+        // `release/chart` adds this example to the chart that users get.
+        let sample = root.join("deploy/sample-app/token/deployment.yaml");
+        symlink(sample, images.join("kubernetes-vault/examples/sample-app.yaml"))?;
 
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;

@@ -12,8 +12,8 @@ use super::injection;
 use super::quote::quote;
 use super::settings::Settings;
 
-pub(super) const DASHBOARD: &str = include_str!("../../../../deploy/monitoring/dashboard.json");
-pub(super) const RULES: &str = include_str!("../../../../deploy/monitoring/rules.yaml");
+pub(super) const DASHBOARD: &str = include_str!("../../../../charts/kubernetes-vault/monitoring/dashboard.json");
+pub(super) const RULES: &str = include_str!("../../../../charts/kubernetes-vault/monitoring/rules.yaml");
 
 macro_rules! embed {
     ($($name:literal,)*) => { &[$(($name, include_str!(concat!("../templates/", $name)))),*] };

@@ -130,7 +130,7 @@ fn ingress_is_named_even_if_no_pod_reads_its_secret() {
 
 #[test]
 fn our_example_with_manual_injection_passes() {
-    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../charts/kubernetes-vault/examples/sample-app.yaml");
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/sample-app/token/deployment.yaml");
 
     assert_eq!(codes_with(&[example], ""), NONE);
 }
