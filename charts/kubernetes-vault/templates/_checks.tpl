@@ -3,7 +3,7 @@
 {{- $secret := .Values.vault.existingSecret -}}
 {{- $tokenKey := include "kubernetes-vault.secretKey" (list . "token") -}}
 {{- $variable := "^\\$([A-Za-z_][A-Za-z0-9_]*|\\{[A-Za-z_][A-Za-z0-9_]*\\})$" -}}
-{{- include "kubernetes-vault.checkRemovedValues" . -}}
+{{- include "kubernetes-vault.checkInstallationKey" . -}}
 {{- include "kubernetes-vault.checkInstallation" . -}}
 {{- include "kubernetes-vault.checkEmptyKeys" (list "config" .Values.config) -}}
 {{- if include "kubernetes-vault.hasController" . }}{{ include "kubernetes-vault.checkLogin" . }}{{ end -}}

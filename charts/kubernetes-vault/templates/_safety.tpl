@@ -1,14 +1,8 @@
 {{/* Fails for values with which an installation would lose a protection or a login. */}}
 
-{{- define "kubernetes-vault.checkRemovedValues" -}}
+{{- define "kubernetes-vault.checkInstallationKey" -}}
 {{- if not (hasKey .Values "installation") -}}
-{{- fail "installation is missing. If that key has nothing below it, add name. If you have passed --reuse-values, which keeps the defaults and images of the old chart, pass your values file instead: docs/upgrading.md" -}}
-{{- end -}}
-{{- if hasKey .Values "bindingsRequired" -}}
-{{- fail "bindingsRequired is gone, because several namespaces always need bindings: delete that line" -}}
-{{- end -}}
-{{- if or (hasKey .Values.injection "labelRemoval") (eq .Values.injection.missingLabel "warn") -}}
-{{- fail "injection.labelRemoval and injection.missingLabel: warn are gone, because such a change is now refused: delete that line" -}}
+{{- fail "installation is missing. If that key has nothing below it, add name. Otherwise pass your values file: docs/upgrading.md" -}}
 {{- end -}}
 {{- end }}
 

@@ -1,11 +1,15 @@
 //! What a pod publishes about its secrets: in the init container's termination message, and in the sidecar's log.
 //!
-//! Later releases must read this format, so a field may only be added. All times are Unix times. Those of an
-//! [`Origin`] are on Vault's clock, and the others on the node's.
+//! Later releases must read this format, so a field may only be added. Add it to [`Summary`], [`Secret`] or [`Origin`],
+//! where an earlier release notices it. All times are Unix times. Those of an [`Origin`] are on Vault's clock, and the
+//! others on the node's.
 //!
 //! Must never happen: a value, or a hash of one, in a summary. The role `view` can read it.
 
-use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer, Serialize};
 
 const PREFIX: &str = "secrets=";
 
@@ -21,9 +25,6 @@ pub const TAIL_LINES: u32 = 100;
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
     pub sources: Vec<Secret>,
-    /// A reference in a Secret or ConfigMap reaches a container as text. Only the init container knows that.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub has_unresolved: bool,
     /// The pod has asked for a restart or a reload, which has not happened yet.
     #[serde(default, skip_serializing_if = "is_default")]
     pub awaits_reaction: bool,
@@ -33,6 +34,8 @@ pub struct Summary {
     /// This stands for [`Origin::read_seconds`] of all sources.
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_seconds: Option<i64>,
+    #[serde(flatten, skip_serializing, deserialize_with = "has_other_field")]
+    pub has_unknown_field: bool,
 }
 
 /// One source, as the pod's volumes have it.
@@ -59,6 +62,9 @@ pub struct Secret {
     /// A place that is not here still has the value that the init container has written.
     #[serde(default, skip_serializing_if = "is_default")]
     pub changes: Vec<Change>,
+    /// This must follow `origin`, which takes its own fields first.
+    #[serde(flatten, skip_serializing, deserialize_with = "has_other_field")]
+    pub has_unknown_field: bool,
 }
 
 /// The response of Vault that has the values in the volumes.
@@ -148,6 +154,10 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
+fn has_other_field<'de, D: Deserializer<'de>>(others: D) -> Result<bool, D::Error> {
+    Ok(!BTreeMap::<String, IgnoredAny>::deserialize(others)?.is_empty())
+}
+
 /// The kubelet has cut the line, or another program has written it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Incomplete;
@@ -167,6 +177,11 @@ impl Summary {
     /// Removes the expiries of the stored certificates, and returns the first.
     pub fn take_certificate_expiry(&mut self) -> Option<i64> {
         self.sources.iter_mut().filter_map(|secret| secret.origin.certificate_expires_seconds.take()).min()
+    }
+
+    /// Whether this version knows each field. One that it does not know may tell of a fault.
+    pub fn is_understood(&self) -> bool {
+        !self.has_unknown_field && !self.sources.iter().any(|secret| secret.has_unknown_field)
     }
 
     /// Whether the text has a summary, even an incomplete one.
@@ -190,6 +205,11 @@ impl Summary {
         }
         Some(Ok(summary))
     }
+}
+
+/// Whether this is the line of a summary, or the one for certificates.
+pub fn is_own_line(line: &str) -> bool {
+    line.starts_with(PREFIX) || line.starts_with(CERTIFICATE_PREFIX)
 }
 
 /// This line follows the summary in a termination message, so the kubelet cuts it first. The `;` shows that it is whole.

@@ -44,8 +44,8 @@ pub struct Pod {
     /// One of our containers has started again, and has then read the annotations as they were at that time.
     pub(crate) has_restarted: bool,
     pub(crate) unresolved: Vec<Verdict>,
-    /// The wrong values with which the pod has started, as its init containers report them.
-    pub warnings: Vec<Verdict>,
+    /// The faults with which the pod has started, as its init containers report them.
+    pub(crate) warnings: Vec<Verdict>,
     /// The secrets of `vault-all-keys`.
     pub(crate) all_keys: Result<Vec<AllKeys>, InvalidLine>,
     pub(crate) variables: Variables,
@@ -86,7 +86,7 @@ impl Pod {
     pub fn of(object: &PodObject) -> Option<Self> {
         let view = object.view();
         let init = view.our_init_container().and_then(|init| object.container(init.name));
-        let mut unresolved = declared::unresolved(object, &view);
+        let unresolved = declared::unresolved(object, &view);
         if init.is_none() && unresolved.is_empty() {
             return None;
         }
@@ -95,10 +95,6 @@ impl Pod {
         let end = status.state.terminated.as_ref();
         let summary = end.and_then(|end| Summary::last_in(&end.message));
         let at_start = summary.clone().and_then(Result::ok).unwrap_or_default();
-        if at_start.has_unresolved {
-            let detail = "the pod reads a reference in a Secret or ConfigMap as text";
-            unresolved.push(Verdict::new(State::Unresolved, detail, Advice::InitLog));
-        }
 
         let sidecar = init.and_then(|init| object.our_sidecar(init));
         let declared = init.map_or_default(|init| Declared::of(object, &view, init));

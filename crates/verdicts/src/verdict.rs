@@ -110,13 +110,6 @@ pub enum Advice {
     AddLabel,
     CheckInjection,
     Lint,
-    CompleteReference,
-    SplitLines,
-    Encode,
-    DoubleQuotes,
-    WriteValue,
-    OneRequest,
-    LiteralEnv,
     ResolveEdit,
     Restore,
     AddKey,
@@ -136,7 +129,7 @@ pub enum Advice {
     AwaitRenewal,
     Starting,
     NoSummary,
-    NewerRelease,
+    OtherRelease,
     CutList,
     OtherInitList,
     SameSettings,
@@ -170,27 +163,6 @@ impl Advice {
             }
             Self::CheckInjection => "Run kubernetes-vault check --injection, and then create the pod again.",
             Self::Lint => "Run kubernetes-vault lint on the workload's manifest. It says how to resolve the reference.",
-            Self::CompleteReference => {
-                "The application has the reference as text. Write ${vault:PATH#KEY}, without a space after the brace, and replace the pods. If the text is meant, add the annotation pod.boostport.com/vault-unresolved-references: ignore."
-            }
-            Self::SplitLines => {
-                "A variable may not be set. In YAML, start the annotation vault-secret-env with | in place of >, and replace the pods."
-            }
-            Self::Encode => {
-                "The application may have read only a part of the value. Add encode= after the key, as kubernetes-vault lint advises, and replace the pods. encode=none says that the value is right as it is."
-            }
-            Self::DoubleQuotes => {
-                "The application has read a changed value. Put the reference with encode=json in double quotes, and replace the pods."
-            }
-            Self::WriteValue => {
-                "The application has got the text null. Write a value to Vault, or remove the reference. Then replace the pods."
-            }
-            Self::OneRequest => {
-                "Each reference has issued its own certificate. Make both the same, or use one line with format=tls. Then replace the pods."
-            }
-            Self::LiteralEnv => {
-                "Add the annotation pod.boostport.com/vault-literal-env: \"true\" to the step, and name the secret in vault-secret-env. Then change the secret."
-            }
             Self::ResolveEdit => {
                 "The containers do not have what the edited object asks for. Fix the cause in the log of vault-init, and then replace the pods."
             }
@@ -238,7 +210,7 @@ impl Advice {
             Self::NoSummary => {
                 "Restart the pods with the current init image, and with the default terminationMessagePath for our containers."
             }
-            Self::NewerRelease => "Use this command in the version of the pods.",
+            Self::OtherRelease => "The pods have the init image of another version. Use this command in that version, or restart the pods with the current image.",
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use crate::refused_value::RefusedValue;
-use crate::warning::Warning;
 
 /// The path of a report.
 pub const PATH: &str = "/v1/report";
@@ -107,44 +106,15 @@ pub struct Report {
     pub recovered: bool,
     /// A copy keeps its last text, because it cannot follow an edit of its Secret or ConfigMap.
     pub edit_refused: bool,
-    /// A new value has a special character, and its reference in a file has no `encode`.
-    pub not_encoded: bool,
     /// Vault has returned an older version of a KV secret than the pod had.
     pub rolled_back: bool,
-    /// A new value has [`Warning::NullValue`].
-    pub null_value: bool,
-    /// A new value has [`Warning::KeptEscape`].
-    pub kept_escape: bool,
-    /// A new value has [`Warning::CertificateExpired`].
+    /// A certificate that is stored in a secret has expired.
     pub certificate_expired: bool,
     /// The cause of [`Failure::NotWritten`], if it is the value of one key.
     pub refused_value: Option<RefusedValue>,
 }
 
 impl Report {
-    /// Whether a new value needs this warning.
-    #[must_use]
-    pub fn has_warning(&self, warning: Warning) -> bool {
-        match warning {
-            Warning::NotEncoded => self.not_encoded,
-            Warning::NullValue => self.null_value,
-            Warning::KeptEscape => self.kept_escape,
-            Warning::CertificateExpired => self.certificate_expired,
-            _ => false,
-        }
-    }
-
-    /// Adds a warning about a new value, and ignores any other.
-    pub fn add_warning(&mut self, warning: Warning) {
-        match warning {
-            Warning::NotEncoded => self.not_encoded = true,
-            Warning::NullValue => self.null_value = true,
-            Warning::KeptEscape => self.kept_escape = true,
-            Warning::CertificateExpired => self.certificate_expired = true,
-            _ => {}
-        }
-    }
-
     /// For example `outdated&replaced-expires-in=1200`.
     #[must_use]
     pub fn query(&self) -> String {
@@ -155,10 +125,7 @@ impl Report {
             self.replaced_expires_in.map(|seconds| format!("replaced-expires-in={seconds}")),
             self.recovered.then(|| "recovered".to_owned()),
             self.edit_refused.then(|| "edit-refused".to_owned()),
-            self.not_encoded.then(|| "not-encoded".to_owned()),
             self.rolled_back.then(|| "rolled-back".to_owned()),
-            self.null_value.then(|| "null-value".to_owned()),
-            self.kept_escape.then(|| "kept-escape".to_owned()),
             self.certificate_expired.then(|| "certificate-expired".to_owned()),
             self.refused_value.map(|refused| format!("refused-value={}", refused.code())),
         ];
@@ -174,10 +141,7 @@ impl Report {
                 ("outdated", "") => report.outdated = true,
                 ("recovered", "") => report.recovered = true,
                 ("edit-refused", "") => report.edit_refused = true,
-                ("not-encoded", "") => report.not_encoded = true,
                 ("rolled-back", "") => report.rolled_back = true,
-                ("null-value", "") => report.null_value = true,
-                ("kept-escape", "") => report.kept_escape = true,
                 ("certificate-expired", "") => report.certificate_expired = true,
                 ("refused-value", code) => report.refused_value = RefusedValue::parse(code),
                 ("failure", code) => report.failure = Some(Failure::ALL.into_iter().find(|one| one.code() == code)?),
@@ -209,8 +173,8 @@ mod tests {
 
     #[test]
     fn report_is_parsed_from_its_query() {
-        let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused&not-encoded\
-             &rolled-back&null-value&kept-escape&certificate-expired&refused-value=other:password";
+        let full = "outdated&failure=no-token&expires-in=0&replaced-expires-in=4294967295&recovered&edit-refused\
+             &rolled-back&certificate-expired&refused-value=other:password";
         assert_eq!(Report::parse(full).unwrap().query(), full);
 
         for failure in Failure::ALL {

@@ -293,8 +293,8 @@ fn equal_keys() -> Result<()> {
     let (mut have, mut allowed) = (BTreeSet::new(), BTreeSet::new());
     compare(&values, &schema, &schema, "", &mut have, &mut allowed);
 
-    // Helm sets the first two in a subchart. A template rejects the others with a better message.
-    for only_in_schema in [".global", ".enabled", ".vault.token", ".bindingsRequired", ".injection.labelRemoval"] {
+    // Helm sets the first two in a subchart. A template rejects the third with a better message.
+    for only_in_schema in [".global", ".enabled", ".vault.token"] {
         ensure!(allowed.remove(only_in_schema), "the schema has no {only_in_schema}");
     }
 

@@ -62,7 +62,7 @@ const OPTIONS: [(&str, &[&str]); 7] = [
     ("memory", &["96Mi"]),
     ("refresh", &["1"]),
     ("run-as-user", &["0", "1000"]),
-    ("unresolved-references", &["refuse", "warn", "ignore"]),
+    ("unresolved-references", &["refuse", "ignore"]),
 ];
 
 /// The pods read these Secrets and ConfigMaps.

@@ -22,7 +22,6 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     let pods = [
         pod("resolved", &[("resolve", "secret/db"), ("keep", "true"), ("refresh-interval", "1s")]),
         pod("refused", &[]),
-        pod("warned", &[("unresolved-references", "warn")]),
         on_old_node(33),
         on_old_node(34),
     ];
@@ -35,14 +34,12 @@ pub(crate) async fn run(bed: &Testbed, shell: &Shell) -> Result<()> {
     wait_for_log(bed, "resolved", "one it's password: \"\\\"two\"\n").await?;
 
     let remedy = "`pod.boostport.com/vault-resolve: secret/db`";
-    for pod in ["refused", "warned"] {
-        poll_until("the refusal", LIMIT, || async {
-            let status =
-                bed.kubectl(&["get", "-n=shop", "pod", pod, "-o=jsonpath={.status.initContainerStatuses}"]).await?;
-            Ok(status.contains(remedy).then_some(()))
-        })
-        .await?;
-    }
+    poll_until("the refusal", LIMIT, || async {
+        let status =
+            bed.kubectl(&["get", "-n=shop", "pod", "refused", "-o=jsonpath={.status.initContainerStatuses}"]).await?;
+        Ok(status.contains(remedy).then_some(()))
+    })
+    .await?;
 
     let explain = "kubectl -n kubernetes-vault exec service/kubernetes-vault -- kubernetes-vault explain pod";
     for (pod, words) in

@@ -49,21 +49,18 @@ spec:
     spec:
       containers: [{name: app, image: busybox, env: [{name: A, value: "vault:secret/data/a#k"}]}]
 ---
-# Its init container leaves a warning, as ours does for a value that the application has read only in part.
-apiVersion: v1
-kind: Pod
-metadata:
-  name: warned
-  namespace: before-upgrade
-  annotations: {pod.boostport.com/vault-login-container: init}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: with-invalid-option, namespace: before-upgrade}
 spec:
-  terminationGracePeriodSeconds: 0
-  initContainers:
-    - name: init
-      image: busybox
-      command: [sh, -c, "echo not-encoded=app.conf > /dev/termination-log"]
-      env: [{name: SECRET_FILES, value: "a=secret/a#k"}]
-  containers: [{name: app, image: busybox, command: [sleep, "3600"]}]
+  replicas: 0
+  selector: {matchLabels: {app: with-invalid-option}}
+  template:
+    metadata:
+      labels: {app: with-invalid-option, pod.boostport.com/vault-approle: a}
+      annotations: {pod.boostport.com/vault-unresolved-references: warn}
+    spec:
+      containers: [{name: app, image: busybox}]
 ---
 apiVersion: v1
 kind: Pod

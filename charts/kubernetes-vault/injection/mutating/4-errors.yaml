@@ -20,8 +20,7 @@
           ? name + ' must be 8Mi or more, such as 64Mi'
         : name == 'resolve' && !variables.resolved.all(item, item.matches('^(secret|configmap)/[a-z0-9.-]+$'))
           ? name + ' must list objects as secret/NAME or configmap/NAME, such as "secret/db,configmap/web"'
-        // No reference may become a password, so `warn` refuses too.
-        : name == 'unresolved-references' && !(value in ['refuse', 'warn', 'ignore'])
+        : name == 'unresolved-references' && !(value in ['refuse', 'ignore'])
           ? name + ' must be refuse or ignore'
         : name == 'secrets-path' && !(value.matches(r'^(/[^/:\pC]+)+/?$') && !value.matches(r'/\.\.?(/|$)'))
           ? name + ' must be an absolute path without "." or "..", such as /etc/secrets'

@@ -117,15 +117,11 @@ impl Announcement {
             Self::NotInjected
             | Self::LoginNotInjected
             | Self::Oversight(Oversight::NoLabel | Oversight::ReferenceWithoutLabel(_)) => "PodNotInjected",
-            Self::FromPod(Warning::NotEncoded | Warning::KeptEscape, _) => "SecretNotEncoded",
-            Self::FromPod(Warning::NullValue, _) => "SecretIsNull",
-            Self::FromPod(Warning::KeyMismatch, _) => "CertificateKeyMismatch",
             Self::FromPod(Warning::CertificateExpired, _) => "CertificateExpired",
-            Self::FromPod(Warning::InArgoTemplate, _) => "SecretInArgoTemplate",
             Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
-            Self::Oversight(_) | Self::FromPod(..) => "ReferenceNotResolved",
+            Self::Oversight(_) | Self::FromPod(Warning::Ciphertext, _) => "ReferenceNotResolved",
             Self::RolledBack => "SecretRolledBack",
             Self::RefreshFailed(_) | Self::ValueRefused(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",

@@ -7,7 +7,7 @@ mod unversioned;
 
 use references::Source;
 use references::line::{Line, Target};
-use references::summary::{Change, Kind, Origin, Place, Secret, Version};
+use references::summary::{Change, Kind, Origin, Place, Secret, Summary, Version};
 
 use crate::containers::Holding;
 use crate::declared::Declared;
@@ -53,12 +53,13 @@ impl Pod {
         verdicts.extend(self.of_unseen_sources(!verdicts.is_empty()));
 
         if self.summary().sources.iter().any(|secret| references::parse(&secret.source).is_err()) {
-            verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::NewerRelease));
+            verdicts.push(Verdict::new(State::Unknown, "a reference has an unknown form", Advice::OtherRelease));
         }
 
         // These name no secret, so they count for each selected pod.
         if selection.includes_all() || !verdicts.is_empty() {
             verdicts.extend(self.warnings.iter().cloned());
+            verdicts.extend(self.of_unknown_fields());
             verdicts.extend(self.of_wrong_all_keys());
             verdicts.extend(expired_certificate(self.init_certificate_expiry_seconds(), times.now_seconds));
         }
@@ -73,6 +74,14 @@ impl Pod {
         }
 
         verdicts
+    }
+
+    fn of_unknown_fields(&self) -> Option<Verdict> {
+        let of_other_inits = self.hand_written.other_inits.iter().filter_map(|init| init.summary.as_ref());
+        let is_understood = of_other_inits.chain([&self.at_start, self.summary()]).all(Summary::is_understood);
+
+        let detail = "the pod's summary has a field that this version does not know";
+        (!is_understood).then(|| Verdict::new(State::Unknown, detail, Advice::OtherRelease))
     }
 
     pub(crate) fn uses_other_vault(&self, origin: Option<&Origin>, answer: &Answer, answers: &Answers) -> bool {

@@ -11,36 +11,43 @@ const NOT_WRITTEN: &str = "the sidecar cannot write the new value";
 fn warning_of_a_wrong_value_is_a_fault() {
     let answers = answers("secret/db", present(2, 2, "k"));
 
-    // Running pods have written these words.
     for (word, expected) in [
-        ("no-key", Unresolved),
-        ("not-encoded", Unresolved),
-        ("null-value", Unresolved),
-        ("kept-escape", Unresolved),
-        ("key-mismatch", Unresolved),
-        ("in-argo-template", Unresolved),
-        ("no-braces", Unresolved),
-        ("joined-lines", Unresolved),
         ("edit-not-applied", Unresolved),
+        ("of-another-version", Unknown),
         ("ciphertext", Current),
         ("path-conflict", Current),
         ("no-token-file", Current),
         ("certificate-expired", Current),
     ] {
         for mut pod in [pod(""), with_sidecar(0, 101)] {
-            let message = format!("attempt=a\n{word}=PLACE\n{}", line(&kv(2)));
+            let message = format!("attempt=a\nexpires=9999999999\n{word}=PLACE\n{}\ncertificate-exp", line(&kv(2)));
             pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"] = json!(message);
 
             let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
-            assert_eq!((verdict.state, verdict.detail.contains("PLACE")), (expected, expected != Current), "{word}");
+            assert_eq!((verdict.state, verdict.detail.contains("PLACE")), (expected, expected == Unresolved), "{word}");
             assert_eq!(status(&pod, &[kv(2)], &answers, None).state, expected, "{word}");
         }
     }
 }
 
 #[test]
+fn summary_with_an_unknown_field_is_not_current() {
+    let in_secret = line(&with(kv(2), "ofAnotherVersion", json!(true)));
+    let in_summary = format!("secrets={}", json!({"sources": [kv(2)], "ofAnotherVersion": true}));
+
+    for summary in [in_secret, in_summary] {
+        let in_message = verdict(&pod(&summary), "", present(2, 2, "k"));
+        let in_log = verdict(&with_sidecar(0, 101), &summary, present(2, 2, "k"));
+
+        for found in [in_message, in_log] {
+            assert_eq!((found.state, found.advice), (Unknown, Some(Advice::OtherRelease)), "{summary}");
+        }
+    }
+}
+
+#[test]
 fn warning_concerns_only_a_selected_pod() {
-    let pod = pod(&format!("null-value=secret/db#k\n{}", line(&kv(2))));
+    let pod = pod(&format!("edit-not-applied=secret/db\n{}", line(&kv(2))));
 
     for (path, expected) in [("secret/db", Some(Unresolved)), ("secret/other", None)] {
         let found = verdicts(&pod, "", &Selection::new(wanted("", path), "", false), &Answers::default(), None);
@@ -51,7 +58,7 @@ fn warning_concerns_only_a_selected_pod() {
 #[test]
 fn warning_of_a_further_init_container_counts() {
     let mut pod = pod(&line(&kv(2)));
-    let message = format!("not-encoded=PLACE\n{}", line(&kv(2)));
+    let message = format!("edit-not-applied=PLACE\n{}", line(&kv(2)));
     let ended = json!({"name": "second", "state": {"terminated": {"message": message}}});
     push(&mut pod["spec"]["initContainers"], json!({"name": "second"}));
     push(&mut pod["status"]["initContainerStatuses"], ended);

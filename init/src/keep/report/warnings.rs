@@ -19,8 +19,7 @@ pub(crate) struct ValueWarnings {
     /// `keep` has already warned of these references.
     expired_certificates: BTreeMap<SourceId, BTreeSet<String>>,
     refused_values: BTreeMap<SourceId, RefusedValue>,
-    /// Each kind is here at most once.
-    reported_until: Vec<(Warning, Time)>,
+    certificate_expired_until: Time,
     rolled_back_until: Time,
 }
 
@@ -29,7 +28,8 @@ impl ValueWarnings {
     pub(crate) fn check_certificates(&mut self, source: SourceId, expired: BTreeSet<String>, now: Time) {
         let earlier = self.expired_certificates.remove(&source).unwrap_or_default();
         for reference in expired.difference(&earlier) {
-            self.add(Warning::CertificateExpired, reference, now);
+            log::warning(&Warning::CertificateExpired.text(reference));
+            self.certificate_expired_until = now + WARN_FOR;
         }
 
         if !expired.is_empty() {
@@ -42,12 +42,6 @@ impl ValueWarnings {
         self.refused_values.extend(refused.map(|refused| (source, refused)));
     }
 
-    pub(crate) fn add(&mut self, warning: Warning, place: &str, now: Time) {
-        log::warning(&warning.text(place));
-        self.reported_until.retain(|(other, _)| *other != warning);
-        self.reported_until.push((warning, now + WARN_FOR));
-    }
-
     /// Vault has returned an older version of a KV secret than before.
     pub(crate) fn on_rollback(&mut self, now: Time) {
         self.rolled_back_until = now + WARN_FOR;
@@ -55,17 +49,12 @@ impl ValueWarnings {
 
     /// Returns a report that has only the warnings.
     pub(crate) fn current(&self, edit_refused: bool, now: Time) -> Report {
-        let mut report = Report {
+        Report {
             edit_refused,
             refused_value: self.refused_values.values().next().copied(),
             rolled_back: now < self.rolled_back_until,
+            certificate_expired: now < self.certificate_expired_until,
             ..Report::default()
-        };
-
-        for (warning, _) in self.reported_until.iter().filter(|(_, until)| now < *until) {
-            report.add_warning(*warning);
         }
-
-        report
     }
 }

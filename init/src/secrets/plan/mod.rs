@@ -21,7 +21,6 @@ use references::certificate::Issued;
 pub(super) use references::entries::Entry;
 use references::line::{self, Line, LineError, REFERENCES_MAX, Target, TargetParser};
 use references::{Source, encode};
-use wire::warning::Warning;
 
 use self::objects::PodObjects;
 use self::pod_texts::VariablePlaces;
@@ -162,7 +161,13 @@ impl Plan {
         }
 
         match issued.mismatch() {
-            Some(difference) => Err(ExitError::new(Cause::Reference, Warning::KeyMismatch.text(&difference))),
+            Some(difference) => Err(ExitError::new(
+                Cause::Reference,
+                format!(
+                    "The private key does not fit the certificate, because the references to {difference}, and each \
+                     issues its own. Make both the same, or use one line with format=tls."
+                ),
+            )),
             None => Ok(()),
         }
     }

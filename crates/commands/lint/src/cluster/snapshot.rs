@@ -1,4 +1,4 @@
-//! The objects of one namespace that lint needs, and what its pods report.
+//! The objects of one namespace that lint needs.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use api_clients::error::Error;
 use futures::future::{join_all, try_join_all};
 use serde::Deserialize;
 use serde_json::Value;
-use verdicts::{Pod, PodObject, Verdict};
+use verdicts::{Pod, PodObject};
 use zeroize::Zeroizing;
 
 use super::as_written::as_written;
@@ -55,7 +55,6 @@ pub(super) struct Snapshot {
     pub(super) namespace: String,
     /// They have no name, because a line in them would mean nothing to the user.
     pub(super) inputs: Vec<Input>,
-    pub(super) reports: BTreeSet<(ObjectName, Verdict)>,
     pub(super) errors: Vec<Error>,
     with_pods: BTreeSet<ObjectName>,
     /// Of the equal pods of an operator's object, only the first is in the inputs.
@@ -150,7 +149,7 @@ impl Snapshot {
         self.with_pods.contains(workload)
     }
 
-    /// Returns the object if lint must check it. It also takes the report of a pod.
+    /// Returns the object if lint must check it. It also notes which workloads have a pod.
     pub(super) fn needed(
         &mut self,
         resource: &Resource,
@@ -161,7 +160,7 @@ impl Snapshot {
         let invalid = |_| format!("an item is not a {}", resource.kind);
         let head: Head = serde_json::from_str(text).map_err(invalid)?;
         if resource.kind == "Pod" {
-            self.add_report(&serde_json::from_str(text).map_err(invalid)?);
+            self.add_pod(&serde_json::from_str(text).map_err(invalid)?);
         }
 
         let has_ended = |one: &Condition| ["Complete", "Failed"].contains(&one.r#type.as_str()) && one.status == "True";
@@ -190,11 +189,10 @@ impl Snapshot {
         if self.bytes > INPUT_BYTES_MAX { Err(InputError::TooLarge.to_string()) } else { Ok(Some(item)) }
     }
 
-    fn add_report(&mut self, object: &PodObject) {
-        let Some(Pod { workload, warnings, .. }) = Pod::of(object) else { return };
+    fn add_pod(&mut self, object: &PodObject) {
+        let Some(Pod { workload, .. }) = Pod::of(object) else { return };
         let workload = ObjectName { kind: workload.kind, namespace: Some(workload.namespace), name: workload.name };
 
-        self.reports.extend(warnings.into_iter().map(|verdict| (workload.clone(), verdict)));
         self.with_pods.insert(workload);
     }
 }

@@ -116,7 +116,6 @@ fn without_old_values(mut values: Value) -> Value {
     remove(values.pointer_mut("/image"), &["tag", "digest"]);
     remove(values.pointer_mut("/injection/image"), &["tag", "digest"]);
     remove(values.pointer_mut("/injection"), &[]);
-    remove(Some(&mut values), &["bindingsRequired"]);
     // These may have changed without a run of Helm, so they come from Vault.
     remove(values.pointer_mut("/installation"), &["applications", "teams"]);
 

@@ -93,7 +93,7 @@ struct Announced {
     expiry: bool,
     obstacle: Option<Obstacle>,
     edit_refused: bool,
-    warnings: Vec<Warning>,
+    certificate_expired: bool,
     rolled_back: bool,
 }
 
@@ -383,14 +383,10 @@ impl Entry {
             self.announced.edit_refused = true;
             return Some(Announcement::EditRefused);
         }
-
-        let is_new =
-            |warning: &Warning| self.report.has_warning(*warning) && !self.announced.warnings.contains(warning);
-        if let Some(warning) = Warning::ALL.iter().copied().find(is_new) {
-            self.announced.warnings.push(warning);
-            let is_in_key = matches!(warning, Warning::NullValue | Warning::CertificateExpired);
-            let place = if is_in_key { "a key" } else { "a file" };
-            return Some(Announcement::FromPod(warning, format!("{place}, which the log of keep names,")));
+        if self.report.certificate_expired && !self.announced.certificate_expired {
+            self.announced.certificate_expired = true;
+            let place = "a key, which the log of keep names,".to_owned();
+            return Some(Announcement::FromPod(Warning::CertificateExpired, place));
         }
 
         if self.announced.expiry {

@@ -90,7 +90,7 @@ async fn each_warning_of_a_starting_pod_comes_once() {
     tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
 
     let message =
-        Some("attempt=a\nno-key=secret/a, key k, line 1\nnot-encoded=secret/a, key k, line 2\npath-conflict=a".into());
+        Some("attempt=a\nciphertext=secret/a, key k, line 1\nno-token-file=app\npath-conflict=a".into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
 
     let starting =
@@ -102,7 +102,7 @@ async fn each_warning_of_a_starting_pod_comes_once() {
 
     env.advance(1).await;
     assert_eq!(
-        ["ReferenceNotResolved", "SecretNotEncoded", "SecretsPathConflict"].map(|reason| env.announced(reason)),
+        ["ReferenceNotResolved", "TokenFileNotWritten", "SecretsPathConflict"].map(|reason| env.announced(reason)),
         [2, 1, 1]
     );
 }

@@ -120,8 +120,8 @@ fn pods_and_their_events_are_limited() {
 #[test]
 fn warning_is_announced_once_and_stops_no_restart() {
     let table = &mut Table::new(Timestamp(0));
-    for expected in [&["SecretRolledBack", "EditNotApplied", "SecretNotEncoded"][..], &[]] {
-        record(table, "web", "edit-refused&not-encoded&rolled-back").unwrap();
+    for expected in [&["SecretRolledBack", "EditNotApplied", "CertificateExpired"][..], &[]] {
+        record(table, "web", "edit-refused&certificate-expired&rolled-back").unwrap();
         assert_eq!(reasons(table, 1), expected);
     }
     assert_eq!(table.summary().into_values().next(), Some(Counts::default()));
