@@ -77,16 +77,3 @@ impl KeyExchange {
 pub fn is_misrouted(status: u16, body: &[u8]) -> bool {
     matches!(status, 400 | 404) && !body.starts_with(b"{")
 }
-
-/// reqwest has one time limit and one kind of error for TCP and TLS. So this excludes only what is certain.
-#[cfg(feature = "reqwest")]
-pub fn may_be_handshake(error: &reqwest::Error) -> bool {
-    use std::error::Error;
-    use std::io;
-
-    let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    let is_refused = causes
-        .any(|cause| cause.downcast_ref().is_some_and(|io: &io::Error| io.kind() == io::ErrorKind::ConnectionRefused));
-
-    error.is_connect() && !error.is_dns() && !is_refused
-}

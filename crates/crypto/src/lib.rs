@@ -2,6 +2,8 @@
 
 mod any_certificate;
 mod key_exchange;
+#[cfg(feature = "reqwest")]
+pub mod request_error;
 #[cfg(test)]
 mod tests;
 
@@ -11,8 +13,6 @@ use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 
 pub use self::any_certificate::AnyCertificate;
-#[cfg(feature = "reqwest")]
-pub use self::key_exchange::may_be_handshake;
 pub use self::key_exchange::{InvalidKeyExchange, KeyExchange, is_misrouted};
 
 /// The provider does not say why it refuses a private key.

@@ -136,7 +136,7 @@ pub enum LineError {
 
 /// Splits SECRET_FILES or SECRET_ENV into lines. A file from a Windows editor may start with a byte order mark.
 pub fn split(text: &str) -> impl Iterator<Item = &str> {
-    text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'))
+    wire::byte_order_mark::strip(text).lines().flat_map(|line| line.split('\r'))
 }
 
 impl Line {

@@ -144,7 +144,7 @@ pub fn is_kept_ciphertext(text: &str) -> bool {
 
 /// Removes what an editor, `echo` or an env file puts around a value.
 fn unwrapped(text: &str) -> &str {
-    let trimmed = text.trim_start_matches('\u{feff}').trim();
+    let trimmed = wire::byte_order_mark::strip(text).trim();
     let unquoted = ['"', '\''].into_iter().find_map(|quote| trimmed.strip_prefix(quote)?.strip_suffix(quote));
     unquoted.unwrap_or(trimmed).trim()
 }

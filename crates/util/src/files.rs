@@ -15,10 +15,6 @@ const BYTES_MAX: u64 = 1024 * 1024;
 /// The files are small and mostly cached. The kubelet itself takes up to a minute to update a mounted Secret.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Windows editors write it. In a CA bundle it would hide the first certificate from applications; a token never has
-/// one.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// Reads a regular file of at most a mebibyte, without a byte order mark. The content may be a key, so it is wiped on
 /// drop.
 pub fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
@@ -34,10 +30,10 @@ pub fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
     if bytes.len() as u64 > BYTES_MAX {
         return Err(io::Error::other(format!("larger than {BYTES_MAX} bytes")));
     }
-    if bytes.starts_with(BYTE_ORDER_MARK) {
-        bytes.drain(..BYTE_ORDER_MARK.len());
-    }
 
+    // In a CA bundle, the mark would hide the first certificate from applications. A token never has one.
+    let mark_length = bytes.len() - wire::byte_order_mark::strip_from_bytes(&bytes).len();
+    bytes.drain(..mark_length);
     Ok(bytes)
 }
 

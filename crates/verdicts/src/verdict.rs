@@ -210,7 +210,9 @@ impl Advice {
             Self::NoSummary => {
                 "Restart the pods with the current init image, and with the default terminationMessagePath for our containers."
             }
-            Self::OtherRelease => "The pods have the init image of another version. Use this command in that version, or restart the pods with the current image.",
+            Self::OtherRelease => {
+                "The pods have the init image of another version. Use this command in that version, or restart the pods with the current image."
+            }
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."
             }

@@ -12,6 +12,7 @@
 pub mod addresses;
 pub mod answer;
 mod base64;
+pub mod byte_order_mark;
 pub mod duration;
 #[cfg(test)]
 mod fuzz;

@@ -74,14 +74,21 @@ impl ProxyAddress {
     pub fn new(setting: &'static str, address: &str) -> Result<Self, PasswordNotEncoded> {
         let (scheme, rest) = address.trim().split_once("://").unwrap_or(("http", address.trim()));
 
-        if rest.split_once(['/', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
-            return Err(PasswordNotEncoded(setting));
-        }
-
         // A Windows account is `DOMAIN\user`, and the crate `url` would take that backslash for a slash.
         let rest = Zeroizing::new(rest.replace('\\', "%5C"));
-        Ok(Self { setting, url: Zeroizing::new([&scheme.to_ascii_lowercase(), "://", &rest].concat()) })
+        let url = Zeroizing::new([&scheme.to_ascii_lowercase(), "://", &rest].concat());
+
+        if has_unencoded_password(&url) { Err(PasswordNotEncoded(setting)) } else { Ok(Self { setting, url }) }
     }
+}
+
+/// Whether an `@` follows the host of a URL. A password then has a character that ends the host, such as `/`, so a parser
+/// would take the user's name for the host, and print the rest as a path.
+#[must_use]
+pub fn has_unencoded_password(url: &str) -> bool {
+    let after_scheme = url.split_once(':').and_then(|(_, rest)| rest.strip_prefix("//")).unwrap_or(url);
+
+    after_scheme.split_once(['/', '\\', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@'))
 }
 
 #[cfg(test)]

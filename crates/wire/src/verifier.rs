@@ -20,8 +20,8 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, Sign
 
 use self::extensions::RsaKey;
 
-/// aws-lc-rs refuses shorter keys. Go accepts them.
-const RSA_BITS_MIN: usize = 2048;
+/// aws-lc-rs refuses shorter keys. Go accepts them, and so do Vault and the API server.
+pub const RSA_BITS_MIN: usize = 2048;
 
 /// Parses the certificates in a PEM text, at least one.
 ///
@@ -41,7 +41,7 @@ pub fn pem_files(pem: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut starts = vec![0];
     for (start, _) in pem.windows(BEGIN.len()).enumerate().filter(|(_, window)| *window == BEGIN) {
         let before = &pem[..start];
-        if before.ends_with(b"\xef\xbb\xbf") || before.trim_ascii_end().ends_with(b"-----") {
+        if before.ends_with(crate::byte_order_mark::MARK.as_bytes()) || before.trim_ascii_end().ends_with(b"-----") {
             starts.push(start);
         }
     }

@@ -17,13 +17,8 @@ pub enum Warning {
 
 impl Warning {
     /// All warnings of this version.
-    pub const ALL: &[Self] = &[
-        Self::Ciphertext,
-        Self::PathConflict,
-        Self::EditNotApplied,
-        Self::NoTokenFile,
-        Self::CertificateExpired,
-    ];
+    pub const ALL: &[Self] =
+        &[Self::Ciphertext, Self::PathConflict, Self::EditNotApplied, Self::NoTokenFile, Self::CertificateExpired];
 
     /// Part of the protocol: never changes.
     const fn prefix(self) -> &'static str {

@@ -178,7 +178,9 @@ fn explain(error: ClientError, handshake_hint: &str) -> Error {
                 anyhow!("a proxy answers {code}, and not Vault{handshake_hint}")
             }
             HttpError::ServerResponseError { code, .. } => refused(code, &[]),
-            HttpError::RequestError { source, .. } if source.downcast_ref().is_some_and(crypto::may_be_handshake) => {
+            HttpError::RequestError { source, .. }
+                if source.downcast_ref().is_some_and(crypto::request_error::may_be_handshake) =>
+            {
                 source.context(format!("Vault cannot be reached{handshake_hint}"))
             }
             HttpError::RequestError { source, .. } => source.context("Vault cannot be reached"),

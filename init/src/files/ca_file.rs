@@ -10,9 +10,6 @@ use crate::log;
 /// The limit for a push.
 const BYTES_MAX: u64 = wire::limits::BODY_BYTES_MAX as u64;
 
-/// Some Windows editors write it. It would hide the first certificate from the application.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 pub(crate) struct CaFile {
     /// `None` for VAULT_CACERT_BYTES.
     path: Option<String>,
@@ -73,7 +70,8 @@ fn read(path: &str) -> Result<Vec<u8>, CaFileError> {
 }
 
 fn checked(pem: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let pem = pem.strip_prefix(BYTE_ORDER_MARK).unwrap_or(pem);
+    // It would hide the first certificate from the application.
+    let pem = wire::byte_order_mark::strip_from_bytes(pem);
     wire::verifier::certificates(pem)?;
 
     Ok(pem.to_vec())

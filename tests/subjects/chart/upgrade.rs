@@ -7,7 +7,7 @@ use serde_json::Value;
 use support::paths::repository;
 use testbed::Testbed;
 
-use crate::helpers::helm::{done, helm_in};
+use crate::helpers::helm::{done, helm_in, remove_policies};
 use crate::helpers::upgrades::{Objects, ensure_rolled_back, ensure_upgraded, objects, released};
 
 testbed::cases! {
@@ -77,7 +77,7 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ensure_rolled_back(&before, &objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?)?;
 
         done(bed, &["uninstall", "released", NAMESPACE]).await?;
-        bed.kubectl(&["delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", INSTANCE]).await?;
+        remove_policies(bed, INSTANCE).await?;
     }
 
     // The namespace stays, because the next case could not use it while it is being deleted.

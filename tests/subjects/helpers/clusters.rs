@@ -5,14 +5,12 @@ use std::process::{Command, Output};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
-use serde_json::json;
 use support::paths::repository;
 use support::programs;
-use testbed::{Builder, ControlPlaneOptions, Image, Testbed, VaultOptions, poll_until};
+use testbed::{Builder, ControlPlaneOptions, Image, Testbed, VaultOptions};
 
-use super::LIMIT;
+use super::helm::remove_policies;
 use super::shell::Shell;
-use crate::injection::dry_run;
 
 pub(crate) type Function = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<()>>;
 
@@ -99,7 +97,9 @@ pub(crate) async fn start_api_server() -> Result<Testbed> {
 
 /// Removes what an earlier case has left.
 pub(crate) async fn empty(bed: &Testbed) -> Result<()> {
-    remove_policies(bed).await?;
+    if bed.control_plane().is_at_least(30) {
+        remove_policies(bed, "--all").await?;
+    }
     let Ok(vault) = bed.vault() else { return Ok(()) };
 
     for path in IN_VAULT.into_iter().chain(OF_STAGING) {
@@ -114,28 +114,6 @@ pub(crate) async fn empty(bed: &Testbed) -> Result<()> {
     }
 
     Shell::new(bed, false)?.one(IN_CLUSTER).await.map(drop)
-}
-
-/// Helm keeps the validating policies at an uninstall, and they would refuse the labelled pods of the next case.
-async fn remove_policies(bed: &Testbed) -> Result<()> {
-    if !bed.control_plane().is_at_least(30) {
-        return Ok(());
-    }
-
-    let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
-    if !bed.kubectl(&["delete", kinds, "--all"]).await?.contains("deleted") {
-        return Ok(());
-    }
-
-    // The API server notices that within a second.
-    let metadata =
-        json!({"name": "pod", "labels": {"pod.boostport.com/vault-approle": "", "pod.boostport.com/vault-role": ""}});
-    let pod = json!({"metadata": metadata, "spec": {"containers": [{"name": "app", "image": "app:1"}]}});
-    poll_until("the removal of the policies", LIMIT, async || {
-        let refusal = dry_run(bed, "default", &pod).await?.err().unwrap_or_default();
-        Ok((!refusal.contains("ValidatingAdmissionPolicy")).then_some(()))
-    })
-    .await
 }
 
 pub(crate) fn with_nodes() -> Result<Builder> {

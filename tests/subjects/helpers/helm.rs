@@ -4,10 +4,13 @@ use std::path::PathBuf;
 use std::process::Output;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use support::installation::controller::documents;
 use support::paths::repository;
-use testbed::Testbed;
+use testbed::{Testbed, poll_until};
+
+use super::LIMIT;
+use crate::injection::dry_run;
 
 pub(crate) const PRODUCTION: &str = "--values=values/static-token.yaml";
 pub(crate) const EXTERNAL_CA: &str = "--values=values/static-token-external-ca.yaml";
@@ -55,8 +58,26 @@ pub(crate) async fn helm_in(bed: &Testbed, arguments: &[&str]) -> Result<Output>
 /// Uninstalls the release `kubernetes-vault`, and its validating policies, which would affect other cases.
 pub(crate) async fn remove_release(bed: &Testbed) -> Result<()> {
     done(bed, &["uninstall", "kubernetes-vault", "--namespace=kubernetes-vault", "--ignore-not-found"]).await?;
+    remove_policies(bed, "--selector=app.kubernetes.io/instance=kubernetes-vault").await
+}
+
+/// Deletes the validating policies that Helm keeps at an uninstall, and waits until the API server has noticed that.
+pub(crate) async fn remove_policies(bed: &Testbed, selection: &str) -> Result<()> {
     let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
-    bed.kubectl(&["delete", kinds, "--selector=app.kubernetes.io/instance=kubernetes-vault"]).await.map(drop)
+    let deleted = bed.kubectl(&["delete", kinds, selection, "-o=name"]).await?;
+    let names: Vec<&str> = deleted.lines().filter_map(|line| Some(line.split_once('/')?.1)).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+
+    let labels = json!({"pod.boostport.com/vault-approle": "", "pod.boostport.com/vault-role": ""});
+    let containers = json!([{"name": "app", "image": "app:1"}]);
+    let pod = json!({"metadata": {"name": "pod", "labels": labels}, "spec": {"containers": containers}});
+    poll_until("the removal of the policies", LIMIT, async || {
+        let refusal = dry_run(bed, "default", &pod).await?.err().unwrap_or_default();
+        Ok((!names.iter().any(|name| refusal.contains(&format!("'{name}'")))).then_some(()))
+    })
+    .await
 }
 
 /// Runs Helm, which must succeed, and returns its output.

@@ -34,7 +34,7 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
-use crate::helpers::helm::{BINDING, done};
+use crate::helpers::helm::{BINDING, done, remove_policies};
 
 testbed::cases! {
     #[newer] ApiServer: injection_gives_the_golden_results = golden::unchanged,
@@ -150,8 +150,7 @@ impl<'a> Release<'a> {
     /// Uninstalls it, and deletes the validating policy as docs/annotations.md says.
     pub(crate) async fn remove(&self) -> Result<()> {
         self.uninstall().await?;
-        let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
-        self.bed.kubectl(&["delete", kinds, &format!("--selector=app.kubernetes.io/instance={}", self.name)]).await?;
+        remove_policies(self.bed, &format!("--selector=app.kubernetes.io/instance={}", self.name)).await?;
 
         // The API server notices that within a second.
         poll_until("the removal of the policies", LIMIT, || async {

@@ -42,7 +42,9 @@ async fn check(shell: &Shell) -> Result<()> {
 
     let printed = shell.one(&format!("kubernetes-vault lint --cluster -n {NAMESPACE}; test $? = 1")).await?;
     ensure!(
-        printed.contains(&format!("--> Deployment {NAMESPACE}/with-invalid-option")) && printed.contains("must be refuse or ignore") && !printed.contains("CANARY"),
+        printed.contains(&format!("--> Deployment {NAMESPACE}/with-invalid-option"))
+            && printed.contains("must be refuse or ignore")
+            && !printed.contains("CANARY"),
         "{printed}"
     );
 

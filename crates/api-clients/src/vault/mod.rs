@@ -150,7 +150,7 @@ impl Vault {
     }
 
     fn request_error(&self, error: reqwest::Error) -> RequestError {
-        let hint = if crypto::may_be_handshake(&error) { self.handshake_hint } else { "" };
+        let hint = if crypto::request_error::may_be_handshake(&error) { self.handshake_hint } else { "" };
 
         RequestError::Connection(format!("{}{hint}", with_causes(&error.without_url())))
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use crypto::KeyExchange;
 use http::header::AUTHORIZATION;
 use rustls::pki_types::ServerName;
-use url::{Position, Url};
+use url::Url;
 use wire::proxies::Proxies;
 use wire::verifier::{Verifier, certificates};
 use zeroize::Zeroizing;
@@ -206,9 +206,8 @@ impl Settings<'_> {
     }
 }
 
-/// An `@` after the host means that a password has a character such as `/`. The user's name would become the host.
 fn parse_url(text: &str) -> Option<Url> {
-    Url::parse(text).ok().filter(|url| url.has_host() && !url[Position::AfterPort..].contains('@'))
+    Url::parse(text).ok().filter(|url| url.has_host() && !wire::proxies::has_unencoded_password(text))
 }
 
 fn read(setting: &'static str, path: &Path) -> Result<Zeroizing<Vec<u8>>, Error> {

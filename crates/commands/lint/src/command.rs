@@ -160,7 +160,7 @@ impl<R: Read> Reader<R> {
             return Err(InputError::TooLarge);
         }
 
-        match str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}')) {
+        match str::from_utf8(&bytes).map(wire::byte_order_mark::strip) {
             Ok(text) if !text.contains('\0') => Ok(Input::new(&name, dialect::without_helm_notes(text))),
             _ => Err(InputError::NotText(name)),
         }

@@ -267,8 +267,7 @@ impl Connector<'_> {
 
     fn client(&self, bundle: Option<&str>) -> Result<Client, FatalError> {
         let tls = config_for(self.url, bundle, &self.options.tls)?;
-        let client = Client::new(self.url, self.options.namespace.as_deref(), tls, self.proxies)?;
-        Ok(client.naming(&self.options.tls))
+        Client::new(self.url, self.options.namespace.as_deref(), tls, &self.options.tls, self.proxies)
     }
 }
 

@@ -125,7 +125,7 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
     let sessions = tls.as_mut().map(key_exchange::Sessions::of);
 
     // `sys/health` exists only in the root namespace.
-    let whole = Client::new(&url, None, tls.clone(), &proxies)?.naming(&options.tls);
+    let whole = Client::new(&url, None, tls.clone(), &options.tls, &proxies)?;
     let response =
         whole.exchange(&Request::get(ApiPath::default().then("sys/health"))).await.map_err(SetupError::Retryable)?;
     findings.push(Finding::ok(Group::Vault, format!("{} answers{}", options.address, verified_by(options, &url))));
@@ -147,7 +147,7 @@ async fn connect(options: &Options, limited: bool, findings: &mut Vec<Finding>) 
 
     let version = response.version().filter(|_| limited);
     findings.extend(version.and_then(|version| check::vault::ignored_limits(&version)));
-    Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &proxies)?.naming(&options.tls)))
+    Ok(Some(Client::new(&url, options.namespace.as_deref(), tls, &options.tls, &proxies)?))
 }
 
 fn verified_by(options: &Options, url: &url::Url) -> &'static str {

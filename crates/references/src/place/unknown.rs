@@ -48,7 +48,7 @@ pub(super) struct Unknown {
 
 /// Each line is read alone, because an apostrophe in one must not change the quotes of all others.
 pub(super) fn spans(text: &str) -> Vec<Span> {
-    let is_markup = text.trim_start_matches('\u{feff}').trim_start().starts_with('<');
+    let is_markup = wire::byte_order_mark::strip(text).trim_start().starts_with('<');
     let mut is_in_section = false;
     let mut open_document = None;
     let mut previous = "";

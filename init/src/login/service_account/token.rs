@@ -42,7 +42,8 @@ pub(super) enum TokenError {
 impl AccountToken {
     pub(super) fn read(path: &Path) -> Result<Self, TokenError> {
         let content = read_projected_file(path, TOKEN_BYTES_MAX)?;
-        let text = str::from_utf8(&content).map_err(|_| TokenError::Invalid)?.trim_start_matches('\u{feff}').trim();
+        let text = str::from_utf8(&content).map_err(|_| TokenError::Invalid)?;
+        let text = wire::byte_order_mark::strip(text).trim();
         let claims = proof::unverified_claims(text).and_then(|json| serde_json::from_slice::<Claims>(&json).ok());
         let claims = claims.ok_or(TokenError::Invalid)?;
         if claims.aud.iter().any(|audience| proof::parse_audience(audience).is_some()) {

@@ -220,7 +220,8 @@ impl Chain {
 
 /// Repairs what editors, YAML and `cat` do to PEM. Vault prints no last line break, so two blocks may share a line.
 pub(super) fn normalized(text: &str) -> Zeroizing<String> {
-    let separated = Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN ").replace('\u{feff}', ""));
+    let separated =
+        Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN ").replace(wire::byte_order_mark::MARK, ""));
     let lines = separated.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
     Zeroizing::new(lines.flat_map(|line| [line, "\n"]).collect())
 }

@@ -44,7 +44,7 @@ impl<'a> SecretEnv<'a> {
         let mut env = Self { selected: selected.filter(|name| !name.is_empty()).collect(), ..Self::default() };
         let containers: HashSet<_> = pod.containers().map(|container| container.name).collect();
         for (index, line) in pod.option("secret-env").unwrap_or_default().lines().enumerate() {
-            let line = line.trim_start_matches('\u{feff}').trim();
+            let line = wire::byte_order_mark::strip(line).trim();
             if !line.is_empty()
                 && !line.starts_with('#')
                 && let Err(error) = env.add(index + 1, line, &containers)

@@ -8,14 +8,12 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, Validation};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use wire::verifier::RSA_BITS_MIN;
 
 use domain::proof::TokenError;
 
 /// The API server's own tolerance for clocks.
 const LEEWAY_SECS: u64 = 60;
-
-/// aws-lc-rs refuses shorter keys. The API server accepts them.
-const RSA_BITS_MIN: usize = 2048;
 
 #[derive(Deserialize)]
 pub(super) struct KeySet {

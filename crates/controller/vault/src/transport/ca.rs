@@ -52,7 +52,7 @@ pub(crate) async fn load(
             }
 
             let tls = client_config(&Trust::AnyServer, &options.tls)?;
-            let client = Client::new(url, options.namespace.as_deref(), Some(tls), proxies)?.naming(&options.tls);
+            let client = Client::new(url, options.namespace.as_deref(), Some(tls), &options.tls, proxies)?;
             let bundle = of_mounts(&client, CA_BACKENDS, mounts, fingerprints).await?;
 
             if fingerprints.is_empty() && options.tls.needs_fingerprint {

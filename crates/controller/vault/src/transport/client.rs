@@ -59,10 +59,12 @@ enum ResponseOrRedirect {
 }
 
 impl Client {
+    /// `settings` let error messages name the expected issuer of Vault's certificate, and the setting for the key exchange.
     pub(crate) fn new(
         address: &Url,
         namespace: Option<&str>,
         tls: Option<ClientConfig>,
+        settings: &Tls,
         proxies: &Proxies,
     ) -> Result<Self, FatalError> {
         let namespace = namespace.map(HeaderValue::from_str).transpose();
@@ -81,17 +83,10 @@ impl Client {
             connections,
             base: base(address)?,
             address: address_text,
-            issuers: "a known CA".to_owned(),
-            handshake_hint: "",
+            issuers: settings.issuers(),
+            handshake_hint: settings.key_exchange.hint(address.scheme() == "https"),
             namespace,
         })
-    }
-
-    /// Lets error messages name the expected issuer of Vault's certificate, and the setting for the key exchange.
-    pub(crate) fn naming(self, tls: &Tls) -> Self {
-        let handshake_hint = tls.key_exchange.hint(self.base.scheme() == "https");
-
-        Self { issuers: tls.issuers(), handshake_hint, ..self }
     }
 
     /// The parent namespaces, the nearest first; the last one is the root.
@@ -252,7 +247,7 @@ impl Client {
         }
 
         let problem = no_response(&self.address, &error, &causes(&error), &self.issuers);
-        let hint = if crypto::may_be_handshake(&error) { self.handshake_hint } else { "" };
+        let hint = if crypto::request_error::may_be_handshake(&error) { self.handshake_hint } else { "" };
         VaultError::Unreachable(problem.followed_by(hint))
     }
 

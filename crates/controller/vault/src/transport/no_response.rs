@@ -1,8 +1,8 @@
 //! Turns errors of the TLS and HTTP libraries into messages that name the address and say what to do.
 
-use std::error::Error;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 
+use crypto::request_error::{find, has_kind};
 use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
 use rustls::{AlertDescription as Alert, CertificateError as Certificate};
 use wire::words;
@@ -20,30 +20,16 @@ pub(crate) fn no_response(address: &str, error: &reqwest::Error, causes: &str, i
         return expects_tls(address);
     }
 
-    let has_kind = |kind: ErrorKind| find(error).any(|error: &io::Error| error.kind() == kind);
     let remedy = if error.is_dns() {
         "correct the host in vault.addr, or the DNS configuration"
-    } else if has_kind(ErrorKind::ConnectionRefused) {
+    } else if has_kind(error, ErrorKind::ConnectionRefused) {
         "check that Vault listens on the host and port in vault.addr"
-    } else if error.is_connect() && has_kind(ErrorKind::UnexpectedEof) {
+    } else if error.is_connect() && has_kind(error, ErrorKind::UnexpectedEof) {
         "check whether Vault uses http:// while vault.addr has https://, or a proxy or firewall closes the connection"
     } else {
         "check vault.addr, and that no firewall or NetworkPolicy blocks the connection"
     };
     Problem::new(words::unreachable(address, causes), remedy)
-}
-
-/// The causes of `error` that have the type `T`.
-fn find<T: Error + 'static>(error: &reqwest::Error) -> impl Iterator<Item = &T> {
-    fn cause<'e>(error: &&'e (dyn Error + 'static)) -> Option<&'e (dyn Error + 'static)> {
-        // The `source` of an I/O error skips the error that it wraps.
-        match error.downcast_ref().and_then(io::Error::get_ref) {
-            Some(wrapped) => Some(wrapped),
-            None => (*error).source(),
-        }
-    }
-
-    std::iter::successors(error.source(), cause).filter_map(<dyn Error>::downcast_ref)
 }
 
 fn tls_problem(address: &str, error: &rustls::Error, causes: &str, issuers: &str) -> Option<Problem> {

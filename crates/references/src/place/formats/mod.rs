@@ -42,7 +42,7 @@ fn by_name(path: &str, text: &str) -> Option<Encoding> {
 }
 
 fn by_content(text: &str) -> Option<Encoding> {
-    let text = text.trim_start_matches('\u{feff}').trim_start();
+    let text = wire::byte_order_mark::strip(text).trim_start();
     let interpreter = text.strip_prefix("#!").and_then(|rest| rest.lines().next()).unwrap_or_default();
 
     if interpreter.split([' ', '/']).any(|word| matches!(word, "sh" | "ash" | "bash" | "dash")) {

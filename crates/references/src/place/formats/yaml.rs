@@ -25,7 +25,7 @@ struct Scanner<'a> {
 }
 
 pub(super) fn spans(text: &str) -> Vec<Span> {
-    let offset = text.len() - text.trim_start_matches('\u{feff}').len();
+    let offset = text.len() - wire::byte_order_mark::strip(text).len();
     let mut scanner = Scanner { text, offset, line_start: offset, depth: 0, parent: None, spans: Vec::new() };
 
     while let Some(c) = text[scanner.offset..].chars().next() {

@@ -89,8 +89,7 @@ async fn each_warning_of_a_starting_pod_comes_once() {
     let ports = env.ports();
     tokio::spawn(async move { crate::reports::warn_starting_pods(&ports, false).await });
 
-    let message =
-        Some("attempt=a\nciphertext=secret/a, key k, line 1\nno-token-file=app\npath-conflict=a".into());
+    let message = Some("attempt=a\nciphertext=secret/a, key k, line 1\nno-token-file=app\npath-conflict=a".into());
     let state = ContainerState::Terminated(Termination { id: None, exit_code: 0, at: None, message });
 
     let starting =

@@ -4,7 +4,7 @@ use crate::test_support::fake_vault::{CANARY, FakeVault, Reply, errors};
 use crate::transport::retry::LAG_TRIES;
 
 fn mk_client(url: &str) -> Client {
-    Client::new(&Url::parse(url).unwrap(), Some("team/a"), None, &Proxies::default()).unwrap()
+    Client::new(&Url::parse(url).unwrap(), Some("team/a"), None, &Tls::default(), &Proxies::default()).unwrap()
 }
 
 fn mk_lookup() -> Request {
@@ -203,7 +203,7 @@ async fn proxy_is_used_except_for_no_proxy() {
         _ => None,
     });
     let ask = async |address: &str| {
-        let client = Client::new(&Url::parse(address).unwrap(), None, None, &proxies).unwrap();
+        let client = Client::new(&Url::parse(address).unwrap(), None, None, &Tls::default(), &proxies).unwrap();
         client.send(&mk_lookup()).await
     };
 

@@ -8,6 +8,7 @@ use url::Url;
 
 use self::table::{Row, rows};
 use super::*;
+use crate::options::Tls;
 use crate::test_support::fake_vault::{FakeVault, Reply, Rig, errors, mk_request};
 use crate::transport::client::Client;
 use crate::transport::http_status::is_refusal;
@@ -24,7 +25,7 @@ fn reply(row: Row, path: &str) -> Reply {
 }
 
 fn client(fake: &FakeVault) -> Client {
-    Client::new(&Url::parse(&fake.url).unwrap(), None, None, &Proxies::default()).unwrap()
+    Client::new(&Url::parse(&fake.url).unwrap(), None, None, &Tls::default(), &Proxies::default()).unwrap()
 }
 
 fn get(path: &str) -> Request {

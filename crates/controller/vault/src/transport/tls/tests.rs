@@ -58,7 +58,8 @@ async fn ask(served: &Served, trust: &Trust<'_>, server_name: Option<&str>) -> R
     let fake = FakeVault::serve(Some(Arc::clone(&served.config)), |_| Reply::new(200, "{}")).await;
     let tls = Tls { server_name: server_name.map(ToOwned::to_owned), ..Tls::default() };
     let config = client_config(trust, &tls).unwrap();
-    let client = Client::new(&Url::parse(&fake.url).unwrap(), None, Some(config), &Proxies::default()).unwrap();
+    let client =
+        Client::new(&Url::parse(&fake.url).unwrap(), None, Some(config), &Tls::default(), &Proxies::default()).unwrap();
     client.send(&Request::get(ApiPath::default().then("sys/health"))).await.map(drop)
 }
 
