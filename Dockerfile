@@ -1,6 +1,6 @@
 # Builds the images without Nix: the same programs in the same layout, but with other digests.
 #
-#   docker build --target controller --tag localhost/kubernetes-vault/controller:0.10.0 .
+#   docker build --target controller --tag localhost/kubernetes-vault/controller:0.11.0 .
 #
 # The other targets are `init` and `sample-app`. `make images` builds all three, and `make init-image` only `init`.
 

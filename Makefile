@@ -158,7 +158,7 @@ rustdoc: ## the documentation of the crates builds without a warning
 test-demo: ## the demo shows its secrets, and no token
 test-old-servers: ## the main cases with the oldest Kubernetes and Vault
 test-old-label: ## the label on the oldest Kubernetes that has it
-test-updates: ## the last release upgrades and rolls back under load, from each stored format
+test-updates: ## the last release upgrades and rolls back under load
 test-comparison: ## pods see the same as with the last release
 test-seeds: ## 200 more seeds of the simulation
 test-seeded-bugs: ## the simulation and the models of `keep` and of restarts find each seeded bug

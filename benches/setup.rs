@@ -1,4 +1,4 @@
-//! The commands of the set-up, beside the scripts and the Terraform modules of the last release that had scripts.
+//! The commands of the set-up, beside the Terraform modules.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -16,11 +16,8 @@ use tokio::process::Command;
 use crate::helpers::distance;
 use crate::helpers::report::{Report, Target};
 
-const SCRIPTS_COMMIT: &str = "e82b5a50";
 const NAMESPACES: usize = 100;
 const APPLICATIONS_PER_NAMESPACE: usize = 10;
-/// The script starts a process for each token.
-const TOKENS_FOR_THE_SCRIPT: usize = 100;
 const FAR: Duration = Duration::from_millis(20);
 const CREATIONS_AT_ONCE: usize = 16;
 /// Terraform needs minutes.
@@ -29,7 +26,7 @@ const LIMIT: Duration = Duration::from_secs(1_800);
 const TERRAFORM: &str = r#"module "application" {
   source       = "../deploy/terraform/application"
   count        = 1000
-  installation = "terraform"
+  installation = { name = "terraform", kv_mount = "secret", kv2_mounts = ["secret"] }
   namespace    = "n${floor(count.index / 10)}"
   name         = "a${count.index % 10}"
 }"#;
@@ -56,9 +53,6 @@ impl Run<'_> {
             NAMESPACES - 1
         );
         self.shell.one(&format!("{namespaces} | kubectl create -f -")).await?;
-        self.shell
-            .one(&format!("git -C '{}' archive {SCRIPTS_COMMIT} deploy --prefix old/ | tar -x", repository().display()))
-            .await?;
 
         let plain = self.vault.plain_address();
         let far = format!("http://{}", distance::relay(plain.trim_start_matches("http://").parse()?, FAR).await?);
@@ -106,11 +100,7 @@ impl Run<'_> {
     }
 
     async fn lock_outs(&self, report: &mut Report) -> Result<()> {
-        self.add_tokens(TOKENS_FOR_THE_SCRIPT).await?;
-        let script = "INSTALLATION=near SERVICE=near sh old/deploy/vault/lock-out.sh --apply --force --approle n0.a0";
-        report.row("setup_script_lock_out_100_s", self.seconds(script).await?, "s", Target::None, "");
-
-        let mut count = TOKENS_FOR_THE_SCRIPT;
+        let mut count = 0;
         for (approle, tokens) in [("n0.a1", 1_000), ("n0.a2", 10_000)] {
             self.add_tokens(tokens - count).await?;
             count = tokens;
@@ -159,10 +149,10 @@ impl Run<'_> {
     async fn terraform(&self, client: [f64; 2], report: &mut Report) -> Result<()> {
         let tools = self.shell.one(&format!("'{}/scripts/opentofu'", repository().display())).await?;
         let tools = tools.trim();
-        let tofu = format!("'{tools}/tofu' -chdir=old/bench");
+        let tofu = format!("'{tools}/tofu' -chdir=bench");
         self.shell
             .one(&format!(
-                "vault auth enable -path=terraform approle && mkdir old/bench && echo '{TERRAFORM}' > old/bench/main.tf"
+                "vault auth enable -path=terraform approle && mkdir bench && echo '{TERRAFORM}' > bench/main.tf"
             ))
             .await?;
         self.shell.one(&format!("{tofu} init -plugin-dir='{tools}/providers'")).await?;

@@ -2,7 +2,7 @@
 apiVersion: v1
 type: postrenderer/v1
 name: kubernetes-vault
-version: 0.10.0
+version: 0.11.0
 runtime: subprocess
 runtimeConfig:
   platformCommand:

@@ -37,6 +37,6 @@ body:
     id: versions
     attributes:
       label: Versions
-      placeholder: kubernetes-vault 0.10.0, Kubernetes 1.34, Vault 2.0
+      placeholder: kubernetes-vault 0.11.0, Kubernetes 1.34, Vault 2.0
     validations:
       required: true

@@ -84,7 +84,6 @@ impl Controller {
             "prometheus": {"address": metrics, "tls": tls}, "health": {"address": health},
         });
 
-        // Released controllers do not know this section.
         if let Some(path) = settings.bindings {
             config["bindings"] = json!({"path": path});
         }

@@ -51,7 +51,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kubernetes-vault
-          image: localhost/kubernetes-vault/controller:0.10.0
+          image: localhost/kubernetes-vault/controller:0.11.0
           imagePullPolicy: IfNotPresent
           command: [kubernetes-vault]
           args: ["--config=/kubernetes-vault/kubernetes-vault.yml"]

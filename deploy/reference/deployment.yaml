@@ -18,7 +18,7 @@ spec:
       containers:
         # No command and no arguments: the image's entry point reads /kubernetes-vault/kubernetes-vault.yml.
         - name: kubernetes-vault
-          image: localhost/kubernetes-vault/controller:0.10.0
+          image: localhost/kubernetes-vault/controller:0.11.0
           imagePullPolicy: IfNotPresent
           env:
             - name: KUBERNETES_NAMESPACE

@@ -2,7 +2,7 @@
 # raft-secret instead of token.
 resources: [../../deploy/replicated]
 images:
-  - {name: localhost/kubernetes-vault/controller, newName: registry.example/kubernetes-vault/controller, newTag: 0.10.0}
+  - {name: localhost/kubernetes-vault/controller, newName: registry.example/kubernetes-vault/controller, newTag: 0.11.0}
 # The ConfigMap gets a hash in its name, so each change to the file restarts the replicas. That needs a name that deploy/
 # does not use.
 configMapGenerator:

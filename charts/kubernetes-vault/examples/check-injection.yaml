@@ -28,7 +28,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: check
-      image: localhost/kubernetes-vault/controller:0.10.0
+      image: localhost/kubernetes-vault/controller:0.11.0
       command: [kubernetes-vault, check, --injection]
       securityContext:
         allowPrivilegeEscalation: false

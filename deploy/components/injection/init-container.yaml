@@ -4,7 +4,7 @@
   path: /init
   value:
     name: vault-init
-    image: localhost/kubernetes-vault/init:0.10.0
+    image: localhost/kubernetes-vault/init:0.11.0
     imagePullPolicy: IfNotPresent
     env:
       - name: VAULT_ROLE_ID

@@ -31,7 +31,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: install
-          image: localhost/kubernetes-vault/init:0.10.0
+          image: localhost/kubernetes-vault/init:0.11.0
           imagePullPolicy: IfNotPresent
           env:
             # An identifier, not a secret: a login also needs a secret_id.
@@ -79,7 +79,7 @@ spec:
               readOnly: true
       containers:
         - name: sample-app
-          image: localhost/kubernetes-vault/sample-app:0.10.0
+          image: localhost/kubernetes-vault/sample-app:0.11.0
           imagePullPolicy: IfNotPresent
           resources:
             limits:

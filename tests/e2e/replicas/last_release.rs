@@ -1,5 +1,5 @@
 //! A replica of the last release and one of this version are a quorum, with each kind of identity. The new one
-//! also leads, and raises the format for the old ones.
+//! also leads the old ones.
 
 use std::sync::Arc;
 
@@ -66,7 +66,6 @@ async fn keep_their_quorum(cluster: &Arc<Cluster>, plan: Plan) -> Result<()> {
 
     let replicas = Replicas::up(cluster, Plan { image: OLD_IMAGE.to_owned(), ..plan }).await?;
     replicas.settled(3).await?;
-    replicas.has_format(1).await?;
     update_one(&replicas).await?;
 
     replicas.isolate(OLD[0]).await?;
@@ -81,7 +80,6 @@ async fn keep_their_quorum(cluster: &Arc<Cluster>, plan: Plan) -> Result<()> {
 
     replicas.heal(OLD[1]).await?;
     replicas.settled(3).await?;
-    replicas.has_format(2).await?;
 
     for pod in replicas.pods().await? {
         let version = replicas.run(&pod, &["--version"]).await?.stdout;

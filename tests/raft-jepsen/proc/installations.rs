@@ -133,11 +133,12 @@ impl Installation<'_> {
 
         match step {
             Step::Install => helm.args(["install", NAME]).arg(self.previous.with_file_name(CHART)).args([
+                SHARED_CLUSTER.to_owned(),
                 "--set=replicaCount=3,calls.enabled=true".to_owned(),
                 format!("--set=image.repository={OLD_CONTROLLER},watchNamespace={}", self.replicas.setup.name),
             ]),
             Step::Upgrade => helm
-                .args(["upgrade", "--reset-then-reuse-values", NAME, SHARED_CLUSTER])
+                .args(["upgrade", "--reset-then-reuse-values", NAME])
                 .arg(repository().join(CHART))
                 .arg(format!("--set=image.repository={}", programs::CONTROLLER_IMAGE)),
             Step::RollBack => helm.args(["rollback", NAME]),

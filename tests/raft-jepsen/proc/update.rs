@@ -1,6 +1,6 @@
 //! Rolling updates from the last release to this version and back, while 50 pods start each second.
 //!
-//! They start from storage that the release wrote, in each format. This version raises format 1 before the rollback.
+//! They start from storage that the release wrote.
 
 use std::path::Path;
 use std::process::Command;
@@ -24,6 +24,7 @@ use crate::helpers::load::{check, delete_pods, run_pods};
 const CASE: &str = "upgrade";
 const RELEASED: &str = "kubernetes-vault/released";
 const REPLICAS: usize = 3;
+const FORMAT: u8 = 2;
 /// Each part has this many addresses for its pods, because simulated pods need new ones.
 const PODS_PER_PART: u16 = 10_000;
 /// On the node, with a directory for each replica.
@@ -40,31 +41,23 @@ pub(crate) async fn run(cluster: &Arc<Cluster>, released: &Path) -> Result<()> {
     none["spec"]["replicas"] = json!(0);
     let replicas = Replicas::up(cluster, Plan { replicas: Some(vec![none]), ..Plan::new(CASE) }).await?;
 
-    let version = releases::last().version;
-    let mut first_pod = 0;
-    for (format, archive) in [(1, format!("{version}-format-1")), (2, version.to_owned())] {
-        let kept = format!("{DIRECTORY}-{format}");
-        let parts = [("kept", kept.as_str(), persistent_set(&kept)?), ("ephemeral", SEED, seeded_set()?)];
+    let parts = [("kept", DIRECTORY, persistent_set(DIRECTORY)?, 0), ("ephemeral", SEED, seeded_set()?, PODS_PER_PART)];
+    for (storage, directory, set, first_pod) in parts {
+        unpack(releases::last().version, &node.host_path(&format!("{directory}/{NAME}-0"))?)?;
+        start(&replicas, set).await?;
 
-        for (storage, directory, set) in parts {
-            unpack(&archive, &node.host_path(&format!("{directory}/{NAME}-0"))?)?;
-            start(&replicas, set).await?;
-            has_format(&replicas, format).await?;
-
-            there_and_back(&replicas, &format!("format {format}, {storage} storage"), first_pod).await?;
-            stop_all(&replicas).await?;
-            first_pod += PODS_PER_PART;
-        }
+        there_and_back(&replicas, &format!("{storage} storage"), first_pod).await?;
+        stop_all(&replicas).await?;
     }
     Ok(())
 }
 
-/// Waits until `status` of each replica shows this format, and checks the metric.
-async fn has_format(replicas: &Replicas, format: u8) -> Result<()> {
-    replicas.has_format(format).await?;
+/// Waits until `status` of each replica shows the format that the release can open, and checks the metric.
+async fn has_released_format(replicas: &Replicas) -> Result<()> {
+    replicas.has_format(FORMAT).await?;
 
     let setup = &replicas.setup;
-    let line = format!("\nkubernetesvault_ledger_format {format}\n");
+    let line = format!("\nkubernetesvault_ledger_format {FORMAT}\n");
 
     eventually("the format in the metric", LIMIT, || async {
         let metrics = setup.controller.metrics_of(&setup.cluster, &format!("{NAME}-0")).await?;
@@ -99,11 +92,11 @@ async fn there_and_back(replicas: &Replicas, storage: &str, first: u16) -> Resul
 
     let updated = async {
         update(replicas, &image("controller")).await?;
-        has_format(replicas, 2).await?;
+        has_released_format(replicas).await?;
         eventually("new snapshot", LIMIT, || async { Ok((snapshot(replicas).await? > before).then_some(())) }).await?;
 
         update(replicas, RELEASED).await?;
-        has_format(replicas, 2).await
+        has_released_format(replicas).await
     };
     let updated = updated.await;
     stop.send_replace(true);

@@ -121,7 +121,7 @@ fn unsafe_values() -> Result<()> {
         ),
         (&format!("{NO_CONTROLLER},watcher.enabled=true,watcher.namespaces=a"), "watcher.vault.mount"),
         ("injection.validation.enabled=false", "set both to true"),
-        ("injection.image.tag=0.9.0", "injection.image.tag names an image"),
+        ("injection.image.tag=0.10.0", "injection.image.tag names an image"),
         ("injection.unresolvedReferences=warn", "unresolvedReferences"),
     ] {
         ensure_refused(&["--set", values], words)?;

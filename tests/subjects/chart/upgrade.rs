@@ -5,6 +5,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use support::paths::repository;
+use support::releases;
 use testbed::Testbed;
 
 use crate::helpers::helm::{done, helm_in, remove_policies};
@@ -21,24 +22,25 @@ const NAMESPACE: &str = "--namespace=released";
 const INSTANCE: &str = "--selector=app.kubernetes.io/instance=released";
 /// Other cases leave a PriorityClass with the usual name in the shared control plane.
 const OWN: &str = "--set=persistence.enabled=true,priorityClassName=released,priorityClass.create=true";
-const NAME: &str = "--set=installation.name=kubernetes-vault";
 
 async fn there_and_back(bed: &Testbed) -> Result<()> {
     let Some(released) = released()? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
 
-    let of_script = format!("--values={}", repository().join("tests/fixtures/released/scripts/values.yaml").display());
-    let of_script = [&of_script, "--set=watcher.namespaces=released"];
-    let of_terraform = ["--set=watchNamespace=released,vault.addr=https://vault"];
-    let with_binding = [of_script[0], of_script[1], "--set=bindings.a.approles={a},bindings.a.namespaces={a}"];
-    let without_default = [&with_binding[..], &["--set=bindings.namespaces=null"]].concat();
+    let recorded = format!("tests/fixtures/released/installation/{}/values.yaml", releases::last().version);
+    let of_client = format!("--values={}", repository().join(recorded).display());
+    let of_client = [&of_client, "--set=watcher.namespaces=released,installation.namespace=released"];
+    let with_own_binding = [
+        of_client[0],
+        of_client[1],
+        "--set=bindings.a.approles={a},bindings.a.namespaces={a},bindings.namespaces=null",
+    ];
 
     for (files, values) in [
         (&["static-token-trial"][..], &[][..]),
         (&["static-token", "team-bindings"], &[]),
-        (&["recommended"], &of_script),
-        (&["recommended"], &of_terraform),
-        (&["recommended"], &without_default),
+        (&[], &of_client),
+        (&[], &with_own_binding),
     ] {
         let in_chart = |chart: &str| files.iter().map(|file| format!("--values={chart}/values/{file}.yaml")).collect();
         let with = async |command: &[&str], files: Vec<String>| {
@@ -50,23 +52,12 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ensure!(installed.status.success(), "{files:?}: {}", String::from_utf8_lossy(&installed.stderr));
         let before = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
 
-        let upgrade = ["upgrade", "released", ".", "--values=image.yaml"];
-        let mut refused = vec![
-            (with(&[&upgrade[..], &["--reuse-values"]].concat(), Vec::new()).await?, "pass your values file"),
-            (with(&[&upgrade[..], &["--reset-then-reuse-values"]].concat(), Vec::new()).await?, "delete that line"),
-        ];
-        let upgraded = if files == ["recommended"] {
-            refused.push((with(&upgrade, in_chart(".")).await?, "no such file"));
-            refused.push((with(&upgrade, Vec::new()).await?, "kubernetes-vault init kubernetes-vault --context"));
-            with(&[&upgrade[..], &[NAME]].concat(), Vec::new()).await?
-        } else {
-            with(&upgrade, in_chart(".")).await?
-        };
+        // This would keep the images of the release.
+        let reused = with(&["upgrade", "released", ".", "--reuse-values"], Vec::new()).await?;
+        let error = String::from_utf8(reused.stderr)?;
+        ensure!(!reused.status.success() && error.contains("Pass your values file"), "{files:?} {values:?}: {error}");
 
-        for (output, words) in refused {
-            let error = String::from_utf8(output.stderr)?;
-            ensure!(!output.status.success() && error.contains(words), "{files:?} {values:?}: no {words:?} in {error}");
-        }
+        let upgraded = with(&["upgrade", "released", "."], in_chart(".")).await?;
         ensure!(upgraded.status.success(), "{files:?} {values:?}: {}", String::from_utf8_lossy(&upgraded.stderr));
 
         let after = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
@@ -87,8 +78,7 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
 async fn without_a_controller(bed: &Testbed) -> Result<()> {
     let Some(released) = released()? else { return Ok(()) };
     let old = released.path().join("charts/kubernetes-vault").display().to_string();
-    // The default path of Kubernetes auth may have JWT auth.
-    let login = "--set=vault.addr=https://vault,serviceAccountLogin.audience=own";
+    let login = "--set=vault.addr=https://vault,serviceAccountLogin.audience=own,serviceAccountLogin.method=jwt";
     let settings = async || {
         let path = r#"-o=jsonpath={.items[*].spec.variables[?(@.name=="env")]}{.items[*].spec.variables[?(@.name=="loginAudience")]}"#;
         bed.kubectl(&["get", "mutatingadmissionpolicy", INSTANCE, path]).await
@@ -102,11 +92,7 @@ async fn without_a_controller(bed: &Testbed) -> Result<()> {
     let upgrade = ["upgrade", "released", ".", NAMESPACE];
     ensure!(!helm_in(bed, &[&upgrade[..], &["--reuse-values"]].concat()).await?.status.success());
 
-    let upgrade = [&upgrade[..], &["--values=values/no-controller.yaml", login]].concat();
-    let refusal = String::from_utf8(helm_in(bed, &upgrade).await?.stderr)?;
-    ensure!(refusal.contains("serviceAccountLogin.method is missing"), "{refusal}");
-
-    done(bed, &[&upgrade[..], &["--set=serviceAccountLogin.method=jwt"]].concat()).await?;
+    done(bed, &[&upgrade[..], &["--values=values/no-controller.yaml", login]].concat()).await?;
     let after = settings().await?;
     ensure!(after == before, "the pods got {before}\n\nand get {after}");
 
@@ -116,28 +102,15 @@ async fn without_a_controller(bed: &Testbed) -> Result<()> {
 /// The configuration, the permissions and the replicas are the same.
 fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
     let view = |object: &Value| -> Result<Value> {
-        let mut file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
-        if let Some(vault) = file["vault"].as_object_mut() {
-            vault.retain(|key, value| key != "tls" || value["required"] != false);
-        }
-
-        if let Some(restarts) = file["restarts"].as_object_mut() {
-            restarts.entry("rollouts").or_insert(false.into());
-        }
-
+        let file: Value = serde_yaml::from_str(object["data"]["kubernetes-vault.yml"].as_str().unwrap_or("{}"))?;
         let pod = &object["spec"]["template"]["spec"];
         let parts = [&file, &object["rules"], &object["spec"]["replicas"], &pod["volumes"], &pod["affinity"]];
         Ok(parts.into_iter().cloned().collect())
     };
 
     for (name, old) in before {
-        let mut expected = view(old)?;
+        let expected = view(old)?;
         let found = view(&after[name])?;
-
-        // The released chart renders its default, which would forbid quick restarts.
-        if let Some(restarts) = expected.pointer_mut("/0/restarts").and_then(Value::as_object_mut) {
-            restarts.remove("interval");
-        }
 
         ensure!(found == expected, "{name} had {expected}\n\nand has {found}");
     }

@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::profile::Profile;
 use super::stages::Stage;
 use super::view::{ADMITTED, Facts, Views};
 use super::workload::Workload;
 
 pub(super) struct Difference<'a> {
     pub(super) workload: &'a Workload,
-    pub(super) profile: Profile,
     pub(super) stage: Stage,
     /// For example `pod 0 ready`.
     pub(super) name: String,
@@ -48,12 +46,7 @@ impl fmt::Display for Difference<'_> {
 }
 
 /// `old` and `new` have one view for each of [`Stage::ALL`].
-pub(super) fn find<'a>(
-    profile: Profile,
-    workloads: &'a [Workload],
-    old: &[Views],
-    new: &[Views],
-) -> Vec<Difference<'a>> {
+pub(super) fn find<'a>(workloads: &'a [Workload], old: &[Views], new: &[Views]) -> Vec<Difference<'a>> {
     let mut differences = Vec::new();
 
     for (index, stage) in Stage::ALL.into_iter().enumerate() {
@@ -64,7 +57,6 @@ pub(super) fn find<'a>(
             for name in different_names(old_facts, new_facts) {
                 differences.push(Difference {
                     workload,
-                    profile,
                     stage,
                     name: name.to_owned(),
                     old: old_facts.get(name).cloned(),

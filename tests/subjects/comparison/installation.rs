@@ -18,8 +18,6 @@ use crate::helpers::shell::Shell;
 use crate::injection::dry_run;
 
 pub(super) const NAMESPACE: &str = "shop";
-/// These words stand for their whole warning, which has the name of the workload.
-const LOGIN_IS_OFF: &str = "that login is off";
 
 pub(super) const FIRST_PASSWORD: &str = "first-password";
 pub(super) const SECOND_PASSWORD: &str = "second-password";
@@ -27,24 +25,16 @@ pub(super) const SECOND_PASSWORD: &str = "second-password";
 /// No lease expires during the test.
 const LEASE_SECONDS: u64 = 3600;
 
-/// The variables `chart` and `values` depend on the release and the profile. A chart with scripts is set up by them. Helm
-/// does not get the file of `init`, because both releases must have the same values.
-const INSTALL: &str = r#"if [ -d "$chart/vault" ]; then
-      sh "$chart/vault/install.sh" --apply --service-account-login
-    else
-      kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes --service-account-login
-    fi &&
+/// The variables `chart` and `values` depend on the release and the profile. Helm does not get the file of `init`, because
+/// both releases must have the same values.
+const INSTALL: &str = r#"kubernetes-vault init kubernetes-vault --context "$CONTEXT" --store secret --file values.yaml --yes \
+      --service-account-login &&
     helm install kubernetes-vault "$chart" -n kubernetes-vault --create-namespace --wait "${values[@]}" \
       --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT""#;
 
 const ADD_APPLICATION: &str = r#"kubectl create namespace shop &&
     kubectl -n shop create configmap vault --from-literal=addr="$VAULT_ADDR" --from-file=ca="$VAULT_CACERT" &&
-    if [ -d "$chart/vault" ]; then
-      sh "$chart/vault/add-application.sh" --apply --read database/creds/app --read secret/shop/trust \
-        --issue pki/issue/web shop default
-    else
-      add-application values.yaml shop default database/creds/app secret/shop/trust pki/issue/web
-    fi &&
+    add-application values.yaml shop default database/creds/app secret/shop/trust pki/issue/web &&
     vault policy read shop.default | vault policy write kubernetes-vault-applications -"#;
 
 pub(super) struct Release {
@@ -98,6 +88,8 @@ impl Installation {
 
         let shell = Shell::new(&bed, true)?;
         certificates::create_ca(&shell).await?;
+        // Each release sets Vault up with its own client, which is beside its controller.
+        shell.one(&format!("PATH=$(dirname '{}'):$PATH", release.controller.display())).await?;
         shell.one(&format!("chart='{}'\nvalues=({})\n{INSTALL}", release.chart.display(), profile.values())).await?;
         shell.one(ADD_APPLICATION).await?;
 
@@ -162,9 +154,7 @@ impl Installation {
         let mut warnings = Vec::new();
         for header in head.headers.get_all("warning") {
             let text = header.to_str()?;
-            if text.contains(LOGIN_IS_OFF) {
-                warnings.push(LOGIN_IS_OFF);
-            } else if text.contains("kubernetes-vault-") {
+            if text.contains("kubernetes-vault-") {
                 warnings.push(text);
             }
         }

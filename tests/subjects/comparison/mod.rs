@@ -126,5 +126,5 @@ async fn compare<'a>(
 
     // Each must stop its cluster, also if the other fails.
     let (old_views, new_views) = tokio::join!(with_old, with_new);
-    Ok(difference::find(profile, workloads, &old_views?, &new_views?))
+    Ok(difference::find(workloads, &old_views?, &new_views?))
 }

@@ -27,7 +27,7 @@ impl Login {
 pub(super) enum Profile {
     /// The README's installation has AppRoles, and no restarts.
     Readme,
-    /// It has both logins and restarts, and only warns of unresolved references.
+    /// It has both logins and restarts.
     Restarts,
     NoController,
 }
@@ -58,8 +58,7 @@ impl Profile {
 
     /// Returns options for Helm. The variable `chart` names the chart.
     pub(super) fn values(self) -> String {
-        let readme = r#"$(ls "$chart/values/recommended.yaml" 2> /dev/null | sed 's/^/--values=/' | grep . ||
-            echo --set=installation.name=kubernetes-vault) --values "$chart/values/trial.yaml""#;
+        let readme = r#"--set installation.name=kubernetes-vault --values "$chart/values/trial.yaml""#;
         let jwt = "--set serviceAccountLogin.mount=kubernetes-vault-jwt \
                    --set serviceAccountLogin.audience=kubernetes-vault-applications";
 
@@ -67,8 +66,7 @@ impl Profile {
             Self::Readme => readme.to_owned(),
             Self::Restarts => format!(
                 "{readme} {jwt} --set serviceAccountLogin.enabled=true,serviceAccountLogin.rolesHaveAudience=true \
-                 --set restarts.enabled=true,restarts.interval=5s,restarts.inFlight=100 \
-                 --set injection.unresolvedReferences=warn"
+                 --set restarts.enabled=true,restarts.interval=5s,restarts.inFlight=100"
             ),
             Self::NoController => format!(r#"--values "$chart/values/no-controller.yaml" {jwt}"#),
         }

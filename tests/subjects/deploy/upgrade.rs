@@ -28,10 +28,7 @@ async fn profiles(bed: &Testbed) -> Result<()> {
 
         let before = apply(&old).await?;
         ensure_upgraded(&before, &apply(&new).await?).context(profile)?;
-        // kubectl deletes nothing that only the new version has.
-        let mut rolled_back = apply(&old).await?;
-        rolled_back.retain(|name, _| !name.ends_with(":token-review"));
-        ensure_rolled_back(&before, &rolled_back).context(profile)?;
+        ensure_rolled_back(&before, &apply(&old).await?).context(profile)?;
 
         // The namespace stays, because deleting one takes long.
         let others = "--selector=!pod-security.kubernetes.io/enforce";

@@ -139,7 +139,7 @@ async fn debug_as_developer(bed: &Testbed) -> Result<()> {
 
 async fn credential_files(shell: &Shell) -> Result<()> {
     const USE_DEFAULT_TOKEN: &str = "kubectl -n shop run sample --restart=Never \
-        --labels=pod.boostport.com/vault-approle=shop.web --image=localhost/kubernetes-vault/sample-app:0.10.0 \
+        --labels=pod.boostport.com/vault-approle=shop.web --image=localhost/kubernetes-vault/sample-app \
         --env=SECRET_PATH=secret/data/shop/web --env=EXIT_AFTER_SHOW=true";
 
     for mode in ["token", "secret-id", "wrapped-secret-id"] {

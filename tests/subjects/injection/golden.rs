@@ -32,14 +32,16 @@ const DEPENDS_ON_CLUSTER: &str = "refused-namespace.yaml";
 const WITH_TEXT: [&str; 2] = ["no-label.yaml", "texts.yaml"];
 
 /// The last release admits these pods. Each has an upgrade step in the changelog.
-const BROKEN: [&str; 1] = ["joined-lines.yaml"];
+const BROKEN: [&str; 0] = [];
+
+const PODS: &str = "tests/subjects/injection/golden/pods";
 
 /// The content of each file, by its name.
 type Files = BTreeMap<String, String>;
 
 pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
     let directory = repository().join("tests/subjects/injection/golden");
-    let pods = read(&directory.join("pods"))?;
+    let pods = read(&repository().join(PODS))?;
     with_release(bed, "golden", &[VALUES], async |release| {
         create_namespace(bed, UNWATCHED).await?;
         wait_for_role_policies(release, &pods).await?;
@@ -64,7 +66,7 @@ pub(super) async fn unchanged(bed: &Testbed) -> Result<()> {
 }
 
 pub(super) async fn random_pods(bed: &Testbed) -> Result<()> {
-    let pods = read(&repository().join("tests/subjects/injection/golden/pods"))?;
+    let pods = read(&repository().join(PODS))?;
     with_release(bed, "random", &[VALUES], async |release| {
         wait_for_role_policies(release, &pods).await?;
         super::random::agree_with_lint(release).await
@@ -98,9 +100,6 @@ pub(super) fn agree_with_lint() -> Result<()> {
 
 /// The pods come from the commit of the last release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
-    // In the last release.
-    const PODS: &str = "tests/manifests/injection/golden/pods";
-
     let Some(released) = released_paths(releases::last().commit, &[PODS])? else { return Ok(()) };
     for (name, pod) in read(&released.path().join(PODS))? {
         if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {

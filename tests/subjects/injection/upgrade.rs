@@ -8,13 +8,14 @@ use testbed::{Testbed, poll_until};
 use super::{PREFIX, Release, create_namespace, dry_run, pod, post, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::helm::{BINDING, done};
-use crate::helpers::upgrades::{Objects, ensure_rolled_back, ensure_upgraded, objects, released};
+use crate::helpers::upgrades::{ensure_rolled_back, ensure_upgraded, objects, released};
 
 const NAME: &str = "upgraded";
 const NAMESPACE: &str = "--namespace=upgraded";
 /// Both labels, and the guard of restarts.
 const VALUES: &str = "--set=watchNamespace=~^upgraded-,vault.addr=https://vault.example,injection.enabled=true,\
-                      serviceAccountLogin.enabled=true,calls.enabled=true,restarts.enabled=true,priorityClass.create=false";
+                      serviceAccountLogin.enabled=true,serviceAccountLogin.method=kubernetes,\
+                      calls.enabled=true,restarts.enabled=true,priorityClass.create=false";
 const POLICIES: [&str; 2] = [
     "mutatingadmissionpolicy,mutatingadmissionpolicybinding,validatingadmissionpolicy,validatingadmissionpolicybinding",
     "--selector=app.kubernetes.io/instance=upgraded",
@@ -35,26 +36,18 @@ pub(super) async fn policies(bed: &Testbed) -> Result<()> {
 async fn there_and_back(release: &Release<'_>, tag: &str) -> Result<()> {
     let bed = release.bed;
     create_pods(release, "before", tag).await?;
-    let before = policies_for_pods(bed).await?;
+    let before = objects(bed, &POLICIES).await?;
 
-    done(bed, &["upgrade", NAME, ".", NAMESPACE, VALUES, BINDING, "--set=serviceAccountLogin.method=kubernetes"])
-        .await?;
+    done(bed, &["upgrade", NAME, ".", NAMESPACE, VALUES, BINDING]).await?;
     create_pods(release, "upgraded", env!("CARGO_PKG_VERSION")).await?;
-    ensure_upgraded(&before, &policies_for_pods(bed).await?)?;
+    ensure_upgraded(&before, &objects(bed, &POLICIES).await?)?;
     update_pods(release, "upgraded").await?;
 
     done(bed, &["rollback", NAME, "1", NAMESPACE]).await?;
     create_pods(release, "rolled-back", tag).await?;
-    ensure_rolled_back(&before, &policies_for_pods(bed).await?)?;
+    ensure_rolled_back(&before, &objects(bed, &POLICIES).await?)?;
     update_pods(release, "rolled-back").await?;
     bed.kubectl(&["delete", "pods", "--all", "--namespace", &release.namespace]).await.map(drop)
-}
-
-/// Without the last release's policies for workloads, which the upgrade replaces.
-async fn policies_for_pods(bed: &Testbed) -> Result<Objects> {
-    let mut all = objects(bed, &POLICIES).await?;
-    all.retain(|name, _| !["-label-removal", "-missing-label", "-no-effect"].iter().any(|part| name.contains(part)));
-    Ok(all)
 }
 
 /// Creates a pod with each label, once the policies add the init image with this tag.

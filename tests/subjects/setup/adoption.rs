@@ -1,29 +1,30 @@
-//! `init` adopts the installations that the scripts of 0.9.0 have made. They are stored data.
+//! The client takes over the installations of all releases, and `init` adopts one that has no file.
 //!
-//! To record one again in `tests/fixtures/released`: `KV_RECORD=1 scripts/suite subjects adopts_the_recorded`.
+//! To record that of the last release: `KV_RECORD=1 scripts/suite subjects adopts_the_recorded`.
 
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use support::paths::repository;
+use support::releases;
 use testbed::Testbed;
 
 use super::helpers::Site;
 use super::{keys, objects, recording};
+use crate::helpers::clusters::file;
 use crate::helpers::pages::delete_value;
-use crate::helpers::upgrades::released_paths;
 
-const COMMIT: &str = "e82b5a50";
+const RECORDINGS: &str = "installation";
 
-/// `$OLD` has the scripts of that release.
-const SCRIPTS: [&str; 7] = [
+/// `$RELEASED` is the client of the last release.
+const SET_UP: [&str; 5] = [
     "kubectl create namespace shop",
-    "sh $OLD/install.sh --apply --values values.yaml --service-account-login --watcher-namespaces shop",
-    "sh $OLD/add-application.sh --apply shop web",
-    "sh $OLD/add-application.sh --apply --read database/creds/orders --read 'secret/shared/*' --issue pki/issue/orders shop orders",
-    "sh $OLD/add-team.sh --apply --login service-account red",
-    "sh $OLD/add-team.sh --apply --login approle blue",
+    "$RELEASED init kubernetes-vault --context testbed --store secret --file values.yaml --yes \
+       --service-account-login --watcher-namespaces shop --application shop.web",
+    "add-values values.yaml <<< 'installation:
+       applications: {shop: {orders: {read: [database/creds/orders, secret/shared/*], issue: [pki/issue/orders]}}}
+       teams: {red: {login: service-account}, blue: {login: approle}}'",
+    "$RELEASED apply values.yaml --yes",
     "cp values.yaml \"$FIXTURE\"",
 ];
 
@@ -51,22 +52,33 @@ async fn adopt(site: &Site, file: &str, arguments: &str) -> Result<Value> {
 }
 
 pub(super) async fn recorded(_: &Testbed) -> Result<()> {
-    let fixture = repository().join("tests/fixtures/released/scripts");
-    if std::env::var_os("KV_RECORD").is_some() {
-        let release =
-            released_paths(COMMIT, &["deploy"])?.context("this clone lacks the release: git fetch --unshallow")?;
+    if let Some(fixture) = recording::wanted(RECORDINGS)? {
+        let released = releases::last().controller().context("the release is not built: run scripts/released")?;
         let site = Site::start(false).await?;
-        site.run(&format!("OLD='{}/deploy/vault' FIXTURE='{}'", release.path().display(), fixture.display())).await?;
-        recording::record(&site.bed, &site.shell, &SCRIPTS, &fixture).await?;
+        site.run(&format!("RELEASED='{}' FIXTURE='{}'", released.display(), fixture.display())).await?;
+        recording::record(&site.bed, &site.shell, &SET_UP, &fixture).await?;
         site.bed.stop().await;
     }
 
+    for fixture in recording::all(RECORDINGS)? {
+        Box::pin(take_over(&fixture)).await.with_context(|| fixture.display().to_string())?;
+    }
+    Ok(())
+}
+
+async fn take_over(fixture: &Path) -> Result<()> {
     let site = Site::start(true).await?;
-    recording::restore(&site.bed, &site.shell, &fixture).await?;
+    let replacements = recording::restore(&site.bed, &site.shell, fixture).await?;
+    let recorded = replacements.apply(&std::fs::read_to_string(fixture.join("values.yaml"))?);
     // The recorded values have the address and the CA of another Vault.
-    let values = r#"sed -e "s|^  addr: .*|  addr: $VAULT_ADDR|" -e '/BEGIN CERT/,/END CERT/d' "$FIXTURE/values.yaml" > rest &&
+    let values = r#"sed -e "s|^  addr: .*|  addr: $VAULT_ADDR|" -e '/BEGIN CERT/,/END CERT/d' "$RECORDED" > rest &&
         sed 's/^/    /' vault-ca.crt > ca && sed '/caCert:/r ca' rest > values.yaml && cp values.yaml old.yaml"#;
-    site.run(&format!("FIXTURE='{}' && {values}", fixture.display())).await?;
+    site.run(&format!("RECORDED='{}' && {values}", file(&site.bed, "recorded.yaml", &recorded)?)).await?;
+
+    // Only the file of the scripts must be adopted first.
+    if !fixture.ends_with("0.9.0") {
+        site.says("kubernetes-vault apply values.yaml", "Nothing to do.").await?;
+    }
 
     let installation = adopt(&site, "values.yaml", "kubernetes-vault").await?;
     let orders = json!({"read": ["database/creds/orders", "secret/shared/*"], "issue": ["pki/issue/orders"]});
@@ -116,27 +128,29 @@ async fn write_lost_file(site: &Site) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
-    let Some(release) = released_paths(COMMIT, &["deploy", "charts"])? else { return Ok(()) };
+pub(super) async fn keeps_what_was_edited(other: &Testbed) -> Result<()> {
     let site = Site::start(false).await?;
     let (url, _issuer) = keys::publish(&site.bed).await?;
-    site.run(&format!(
-        "RELEASE='{}' && OLD=$RELEASE/deploy/vault OTHER='{}'",
-        release.path().display(),
-        other.kubeconfig().display()
-    ))
-    .await?;
+    site.run(&format!("OTHER='{}'", other.kubeconfig().display())).await?;
 
     // Each name differs from its default, the keys are at a URL, and the store has version 1.
-    let names = "INSTALLATION=staging KV_MOUNT=old NAMESPACE=2024 SERVICE=broker";
-    site.run(&format!("vault secrets enable -path=old kv && {names} sh $OLD/install.sh --apply --controller-account 007 --jwks-url {url} --values given.yaml")).await?;
-    site.run("kubectl create namespace shop && for name in web edited; do INSTALLATION=staging sh $OLD/add-application.sh --apply --read secret/a shop $name; done").await?;
+    site.run("vault secrets enable -path=old kv && echo \"serviceAccount: {name: '007'}\" > given.yaml").await?;
+    let names = "--store old --namespace 2024 --service broker --file given.yaml";
+    site.run(&format!("k init staging --context testbed {names} --jwks-url {url}")).await?;
+    site.run("kubectl create namespace shop && for name in web edited; do add-application given.yaml shop $name secret/a; done").await?;
     site.run(r#"{ vault policy read staging_shop.edited && echo 'path "x" { capabilities = ["list"] }'; } | vault policy write staging_shop.edited -"#).await?;
     site.run("vault write auth/staging/role/shop.web token_period=1h").await?;
 
-    let chart = "$RELEASE/charts/kubernetes-vault";
-    let own = "--set injection.enabled=false,image.tag=0.9.0,replicaCount=1,podLabels.mine=yes-really";
-    site.run(&format!("helm install named {chart} -n 2024 --create-namespace --values {chart}/values/recommended.yaml --values given.yaml {own}")).await?;
+    // Like an installation from Terraform, it has neither a file nor a release with an id.
+    site.run("sed -i '/^  id:/d' given.yaml").await?;
+    let own = concat!(
+        "--set injection.enabled=false,replicaCount=1,podLabels.mine=yes-really,image.tag=",
+        env!("CARGO_PKG_VERSION")
+    );
+    site.run(&format!(
+        "helm install named charts/kubernetes-vault -n 2024 --create-namespace --values given.yaml {own}"
+    ))
+    .await?;
 
     site.refuses("KUBECONFIG=$OTHER k init staging --context testbed", "belongs to another cluster").await?;
     site.refuses("k init staging --context testbed --store secret", "has recorded old").await?;
@@ -158,7 +172,7 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
             && installation["applications"]["shop"]["web"] == json!({"read": ["secret/a"]}),
         "{installation}"
     );
-    site.run("grep yes-really staging.yaml && ! grep 0.9.0 staging.yaml").await?;
+    site.run("grep yes-really staging.yaml && ! grep tag: staging.yaml").await?;
     site.says("k init staging --context testbed", "helm upgrade --install named ").await?;
     site.says("k init staging --context testbed", "--kube-context 'testbed'").await?;
 
@@ -173,26 +187,34 @@ pub(super) async fn of_released_scripts(other: &Testbed) -> Result<()> {
 
     without_a_record(&site).await?;
 
-    site.run("vault auth disable staging && sh $OLD/setup.sh --apply && PKI_MOUNT=team/pki sh $OLD/pki.sh").await?;
-    site.run("INSTALLATION=approle sh $OLD/add-application.sh --apply default web").await?;
+    site.run("vault auth disable staging").await?;
+    site.run(
+        "k init approle --static-token --context testbed --store secret --pki-mount team/pki --application default.web",
+    )
+    .await?;
+    site.run(r#"rm approle.yaml && { vault policy read kubernetes-vault && echo 'path "x" { capabilities = ["list"] }'; } | vault policy write kubernetes-vault -"#).await?;
+    site.run("vault auth tune -options=kv_mount= -options=controller_namespace= -options=controller_service= approle/")
+        .await?;
     let installation = adopt(&site, "approle.yaml", "approle --static-token --store secret").await?;
     ensure!(installation["applications"] == json!({"default": {"web": {}}}), "{installation}");
-    // The script has left it to the user to name that AppRole in the controller's policy.
     ensure!(installation["unmanaged"] == json!(["sys/policies/acl/kubernetes-vault"]), "{installation}");
     site.run("grep 'pkiMount: team/pki' approle.yaml").await?;
 
     site.bed.stop().await;
-    with_edited_teams(&release.path().join("deploy/vault")).await
+    with_edited_teams().await
 }
 
 /// An adoption gives back no access that an administrator has taken away.
-async fn with_edited_teams(scripts: &Path) -> Result<()> {
+async fn with_edited_teams() -> Result<()> {
     let site = Site::start(false).await?;
-    site.run(&format!("OLD='{}' && sh $OLD/install.sh --apply --values values.yaml", scripts.display())).await?;
-    site.run("sh $OLD/add-team.sh --apply --login approle red && sh $OLD/lock-out.sh --apply red apps").await?;
-    site.run("kubectl -n red delete rolebinding team && kubectl create namespace blue").await?;
+    site.run("k init kubernetes-vault --context testbed --store secret --file lost.yaml").await?;
+    site.run("kubectl create namespace blue").await?;
+    let teams = "installation: {teams: {red: {login: approle}, blue: {login: approle, takeOver: true}}}";
+    site.run(&format!("add-values lost.yaml <<< '{teams}' && k apply lost.yaml")).await?;
+
+    site.run("vault delete auth/kubernetes-vault/role/red.apps && vault policy delete red.apps").await?;
+    site.run("kubectl -n red delete rolebinding team && kubectl -n blue delete rolebinding team").await?;
     site.run("kubectl -n blue create rolebinding team --clusterrole=view --group=people").await?;
-    site.run("sh $OLD/add-team.sh --apply --login approle --take-over blue").await?;
 
     let installation = adopt(&site, "values.yaml", "kubernetes-vault").await?;
     let unmanaged = json!([
@@ -207,10 +229,11 @@ async fn with_edited_teams(scripts: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Those scripts have also accepted an installation whose store Vault has not recorded.
+/// Vault has not recorded the store of each installation from the scripts of 0.9.0.
 async fn without_a_record(site: &Site) -> Result<()> {
     site.run("vault auth tune -options=kv_mount= -options=controller_namespace= -options=controller_service= staging/")
         .await?;
+    site.run("sed -i '/^  store:/d' given.yaml").await?;
     let init = "k init staging --context testbed --file given.yaml";
 
     site.refuses(init, "name the KV store").await?;

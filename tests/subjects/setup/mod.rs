@@ -33,7 +33,7 @@ testbed::cases! {
     #[slow] OpenBao: setup_works_in_a_namespace_of_openbao = tokens::in_a_namespace,
     #[slow] ApiServer: setup_with_a_static_token_keeps_what_exists = static_token::keeps_what_exists,
     #[slow] ApiServer: setup_adopts_the_recorded_installation = adoption::recorded,
-    #[slow] ApiServer: setup_adopts_what_the_released_scripts_accept = adoption::of_released_scripts,
+    #[slow] ApiServer: setup_adopts_an_installation_that_was_edited = adoption::keeps_what_was_edited,
     #[slow] ApiServer: setup_file_of_another_cluster_fails_in_the_chart = chart::refuses_another_file,
     NoServer: setup_file_gives_the_chart_its_logins_and_bindings = chart::derives,
 }

@@ -3,12 +3,14 @@
 //! A recording has no private key and no token, so the restored PKI mount gets a new CA.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use support::installation::controller::json_stream;
+use support::paths::repository;
+use support::releases;
 use testbed::{Testbed, Vault};
 
 use super::objects::{self, Objects};
@@ -45,6 +47,37 @@ impl Replacements {
     }
 }
 
+/// Returns the directory with the recordings of this kind, which has one directory for each release.
+pub(super) fn directory(kind: &str) -> PathBuf {
+    repository().join("tests/fixtures/released").join(kind)
+}
+
+/// Returns the directory into which this run must record the last release, if `KV_RECORD` asks for that.
+pub(super) fn wanted(kind: &str) -> Result<Option<PathBuf>> {
+    if std::env::var_os("KV_RECORD").is_none() {
+        return Ok(None);
+    }
+
+    let of_release = directory(kind).join(releases::last().version);
+    std::fs::create_dir_all(&of_release)?;
+    Ok(Some(of_release))
+}
+
+/// Returns the directory of each recording of this kind.
+pub(super) fn all(kind: &str) -> Result<Vec<PathBuf>> {
+    let version = releases::last().version;
+    ensure!(directory(kind).join(version).is_dir(), "{version} is not recorded: see docs/contributing/building.md");
+
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(directory(kind))? {
+        paths.push(entry?.path());
+    }
+
+    paths.retain(|path| path.is_dir());
+    paths.sort();
+    Ok(paths)
+}
+
 /// Runs `commands`, and writes the objects that they have added into `directory`.
 pub(super) async fn record(bed: &Testbed, shell: &Shell, commands: &[&str], directory: &Path) -> Result<()> {
     bed.vault()?.delete(TESTBED_STORE).await?;
@@ -57,6 +90,8 @@ pub(super) async fn record(bed: &Testbed, shell: &Shell, commands: &[&str], dire
     after.generated.retain(|name, _| !name.starts_with("accessor") || !before.generated.contains_key(name));
     after.mounts.retain(|name, _| !before.mounts.contains_key(name));
     after.vault.retain(|name, _| !before.vault.contains_key(name));
+    // Vault creates an entity at the first login, with an id that no request can choose.
+    after.vault.retain(|name, _| !name.starts_with("identity/"));
     after.cluster.retain(|name, _| !before.cluster.contains_key(name));
 
     Ok(std::fs::write(directory.join(FILE), serde_json::to_string_pretty(&after)? + "\n")?)

@@ -1,6 +1,6 @@
 //! Applies `deploy/terraform` with OpenTofu as the page says, and uses the client beside it.
 //!
-//! To record the released state again: `KV_RECORD=1 scripts/suite subjects a_recorded_terraform`.
+//! To record the state of the last release: `KV_RECORD=1 scripts/suite subjects a_recorded_terraform`.
 
 mod second_cluster;
 
@@ -21,7 +21,7 @@ use super::recording::{self, PRINT_KEYS};
 use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
-use crate::helpers::upgrades::released_paths;
+use crate::helpers::upgrades::released;
 
 testbed::cases! {
     #[pages(PAGE)]
@@ -36,8 +36,7 @@ testbed::cases! {
     #[slow] ApiServer: a_recorded_terraform_installation_is_adopted = is_adopted,
 }
 
-/// The release that has written the recorded state.
-const COMMIT: &str = "e82b5a50";
+const RECORDINGS: &str = "terraform";
 
 /// `$ROOT` is the root module.
 const TOFU: &str = "tofu -chdir=\"$ROOT\"";
@@ -322,44 +321,37 @@ async fn lock_out(_: &Testbed) -> Result<()> {
     Ok(())
 }
 
-fn fixture() -> PathBuf {
-    repository().join("tests/fixtures/released/terraform")
-}
-
 /// Returns the command that puts the recorded configuration beside the modules of this checkout.
 fn copy_modules(checkout: &Path) -> String {
     format!(
         "ROOT=terraform/recorded && cp -R '{}/deploy/terraform' . && mkdir $ROOT && cp '{}/main.tf' $ROOT &&
         {PRINT_KEYS} > $ROOT/cluster-keys.pem && {TOFU} init",
         checkout.display(),
-        fixture().display()
+        recording::directory(RECORDINGS).display()
     )
 }
 
-async fn record() -> Result<()> {
-    let release =
-        released_paths(COMMIT, &["deploy"])?.context("this clone lacks the release: git fetch --unshallow")?;
+async fn record(fixture: &Path) -> Result<()> {
+    let release = released()?.context("this clone lacks the release: git fetch --unshallow")?;
     let (bed, shell) = start().await?;
-    let commands: [&str; 6] = [
+    let commands: [&str; 5] = [
         &copy_modules(release.path()),
-        // This undoes the upgrade step.
-        "sed -i 's/= module.installation$/&.name/' $ROOT/main.tf",
         "kubectl create namespace shop",
         &format!("vault secrets enable -path=secret kv-v2 && {TOFU} apply"),
         &format!("{TOFU} output -raw manifests | kubectl create -f -"),
-        &format!("jq . $ROOT/terraform.tfstate > '{}/terraform.tfstate'", fixture().display()),
+        &format!("jq . $ROOT/terraform.tfstate > '{}/terraform.tfstate'", fixture.display()),
     ];
 
-    recording::record(&bed, &shell, &commands, &fixture()).await?;
+    recording::record(&bed, &shell, &commands, fixture).await?;
     bed.stop().await;
     Ok(())
 }
 
-async fn start_with_recording() -> Result<(Testbed, Shell)> {
+async fn start_with_recording(fixture: &Path) -> Result<(Testbed, Shell)> {
     let (bed, shell) = start().await?;
-    let replacements = recording::restore(&bed, &shell, &fixture()).await?;
+    let replacements = recording::restore(&bed, &shell, fixture).await?;
 
-    let state = replacements.apply(&std::fs::read_to_string(fixture().join("terraform.tfstate"))?);
+    let state = replacements.apply(&std::fs::read_to_string(fixture.join("terraform.tfstate"))?);
     let state = file(&bed, "terraform.tfstate", &state)?;
     shell.one(&format!("{} && cp '{state}' $ROOT", copy_modules(&repository()))).await?;
     Ok((bed, shell))
@@ -386,12 +378,22 @@ async fn only_adds(bed: &Testbed, shell: &Shell, command: &str) -> Result<()> {
 }
 
 async fn modules_replace_nothing(_: &Testbed) -> Result<()> {
-    if std::env::var_os("KV_RECORD").is_some() {
-        record().await?;
+    if let Some(fixture) = recording::wanted(RECORDINGS)? {
+        record(&fixture).await?;
     }
-    let (bed, shell) = start_with_recording().await?;
 
-    let expected = ["create module.installation.vault_jwt_auth_backend_role.proof"];
+    for fixture in recording::all(RECORDINGS)? {
+        replace_nothing_of(&fixture).await.with_context(|| fixture.display().to_string())?;
+    }
+    Ok(())
+}
+
+async fn replace_nothing_of(fixture: &Path) -> Result<()> {
+    let (bed, shell) = start_with_recording(fixture).await?;
+
+    let lacks_proof = fixture.ends_with("0.9.0");
+    let expected =
+        Vec::from_iter(lacks_proof.then_some("create module.installation.vault_jwt_auth_backend_role.proof"));
     let changes = planned(&shell).await?;
     ensure!(changes == expected, "the plan has {changes:?}");
 
@@ -402,7 +404,14 @@ async fn modules_replace_nothing(_: &Testbed) -> Result<()> {
 }
 
 async fn is_adopted(_: &Testbed) -> Result<()> {
-    let (bed, shell) = start_with_recording().await?;
+    for fixture in recording::all(RECORDINGS)? {
+        adopt(&fixture).await.with_context(|| fixture.display().to_string())?;
+    }
+    Ok(())
+}
+
+async fn adopt(fixture: &Path) -> Result<()> {
+    let (bed, shell) = start_with_recording(fixture).await?;
     only_adds(&bed, &shell, INIT).await?;
     shell.one("kubernetes-vault apply values.yaml").await?;
 
