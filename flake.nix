@@ -1,13 +1,29 @@
 {
   description = "Gives Kubernetes pods their secrets and tokens from HashiCorp Vault or OpenBao";
 
-  # The only input. Without internet, offline/nix replaces it.
-  inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
+  # Without internet, offline/nix replaces both inputs.
+  inputs = {
+    nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
+    # nixpkgs has only one version of Rust. This has each release, so the flake can follow rust-toolchain.toml.
+    rust-overlay = {
+      url = "github:oxalica/rust-overlay";
+      inputs.nixpkgs.follows = "nixpkgs";
+    };
+  };
 
   outputs =
-    { self, nixpkgs }:
+    {
+      self,
+      nixpkgs,
+      rust-overlay,
+    }:
     let
-      on = system: import ./nix { pkgs = nixpkgs.legacyPackages.${system}; };
+      on =
+        system:
+        import ./nix rec {
+          pkgs = nixpkgs.legacyPackages.${system};
+          toolchain = (rust-overlay.lib.mkRustBin { } pkgs).fromRustupToolchainFile ./rust-toolchain.toml;
+        };
       x86_64 = on "x86_64-linux";
       aarch64 = on "aarch64-linux";
       needsLinux = throw "kubernetes-vault's flake needs Linux: on a Mac, `make images` builds the images with Docker";

@@ -1,5 +1,9 @@
 # Checks of the images, the client and the shell, each as a derivation, so that Nix only repeats them after a change.
-{ pkgs, packages }:
+{
+  pkgs,
+  compilers,
+  packages,
+}:
 let
   images = [
     "controller"
@@ -67,7 +71,7 @@ in
   '';
 
   image-test = import ./image-test.nix {
-    inherit pkgs;
+    inherit pkgs compilers;
     images = map (name: {
       inherit name;
       archive = packages."image-${name}";
@@ -99,7 +103,7 @@ in
   '';
 
   # The compilers of `nix develop` work together: one package can hide the libraries of another.
-  shell = pkgs.runCommandCC "shell-check" { nativeBuildInputs = (import ./tools.nix pkgs).compilers; } ''
+  shell = pkgs.runCommandCC "shell-check" { nativeBuildInputs = compilers; } ''
     echo 'fn main() { println!("Rust") }' > hello.rs
     printf '%s\n' '#include <iostream>' 'int main() { std::cout << "C++" << std::endl; }' > hello.cc
     rustc -o rust hello.rs

@@ -1,7 +1,15 @@
-# All outputs of the flake, as a function of a package set: nixpkgs, or offline/nixpkgs without internet.
-{ pkgs }:
+# All outputs of the flake, as a function of a package set and the Rust of rust-toolchain.toml.
+{ pkgs, toolchain }:
 let
-  cargoDeps = pkgs.rustPlatform.importCargoLock { lockFile = ../Cargo.lock; };
+  rustPlatform = pkgs.makeRustPlatform {
+    cargo = toolchain;
+    rustc = toolchain;
+  };
+  compilers = [
+    toolchain
+    rustPlatform.bindgenHook
+  ];
+  cargoDeps = rustPlatform.importCargoLock { lockFile = ../Cargo.lock; };
   # RocksDB's flags are only tested for x86-64; elsewhere the crate builds it.
   hasRocksdb = pkgs.stdenv.hostPlatform.isx86_64;
   librocksdb = import ./rocksdb.nix { inherit pkgs; };
@@ -13,9 +21,17 @@ let
       }
     else
       { };
+  forCargo = {
+    inherit
+      pkgs
+      rustPlatform
+      cargoDeps
+      rocksdbEnv
+      ;
+  };
 
-  programs = import ./programs.nix { inherit pkgs cargoDeps rocksdbEnv; };
-  testPrograms = import ./test-programs.nix { inherit pkgs cargoDeps rocksdbEnv; };
+  programs = import ./programs.nix forCargo;
+  testPrograms = import ./test-programs.nix forCargo;
   images = import ./image.nix { inherit pkgs programs; };
   manifests = import ./manifests.nix {
     inherit pkgs;
@@ -52,12 +68,12 @@ let
 in
 {
   inherit packages;
-  checks = import ./checks.nix { inherit pkgs packages; } // {
-    workspace = import ./workspace-check.nix { inherit pkgs cargoDeps rocksdbEnv; };
+  checks = import ./checks.nix { inherit pkgs compilers packages; } // {
+    workspace = import ./workspace-check.nix forCargo;
   };
   apps = import ./apps.nix { inherit pkgs packages testPrograms; };
   devShells.default = pkgs.mkShell {
-    packages = with import ./tools.nix pkgs; compilers ++ demo ++ e2e ++ development;
+    packages = compilers ++ (with import ./tools.nix pkgs; demo ++ e2e ++ development);
     env = rocksdbEnv;
     # cargo prefers the commands in ~/.cargo/bin, such as rustup's clippy, unless PATH gives that directory a place.
     shellHook = ''export PATH=$PATH:''${CARGO_HOME:-$HOME/.cargo}/bin'';

@@ -1,5 +1,9 @@
 # Runs the programs of the three images in file systems without anything else: see image-test/main.rs.
-{ pkgs, images }:
+{
+  pkgs,
+  compilers,
+  images,
+}:
 let
   kubeconfig = builtins.toJSON {
     apiVersion = "v1";
@@ -45,9 +49,8 @@ let
 in
 pkgs.runCommandCC "image-test"
   {
-    nativeBuildInputs = [
+    nativeBuildInputs = compilers ++ [
       pkgs.iproute2
-      pkgs.rustc
       pkgs.util-linux
     ];
     passAsFile = [ "inside" ];

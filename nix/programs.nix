@@ -2,6 +2,7 @@
 # a library: image-test/ checks that. The Dockerfile has the same profiles and flags.
 {
   pkgs,
+  rustPlatform,
   cargoDeps,
   rocksdbEnv,
 }:
@@ -11,8 +12,7 @@ let
     import ./rust.nix (
       arguments
       // {
-        inherit (pkgs) rustPlatform;
-        inherit cargoDeps;
+        inherit rustPlatform cargoDeps;
         rustflags = [
           "-C target-feature=+crt-static"
           # Not in buildInputs: build scripts would then be linked against libc.a, too, which fails.
@@ -20,6 +20,8 @@ let
           # The controller has 75,000 addresses to adjust at its start. They take 1.7 MiB, or 30 KiB as a bitmap.
           "-C link-arg=-Wl,-z,pack-relative-relocs"
         ]
+        # rustc would use its own lld on x86-64. With GNU ld, a build there also tests the flags for arm64.
+        ++ (if pkgs.stdenv.hostPlatform.isx86_64 then [ "-C linker-features=-lld" ] else [ ])
         ++ arguments.rustflags or [ ];
       }
     );
@@ -31,10 +33,10 @@ in
     profile = "image";
     rustflags = [
       "-L native=${import ./static-cxx.nix { inherit pkgs; }}"
-      # rustc names libstdc++ after libc, which it needs. GNU ld, unlike rustup's lld, does not look back.
+      # rustc names libstdc++ after libc, which it needs. GNU ld does not search backwards.
       "-C link-arg=-Wl,-Bstatic,--start-group,-lstdc++,-lm,-lc,-lgcc_eh,-lgcc,--end-group"
     ];
-    nativeBuildInputs = [ pkgs.rustPlatform.bindgenHook ];
+    nativeBuildInputs = [ rustPlatform.bindgenHook ];
     env = rocksdbEnv;
   };
   init = static {

@@ -1,6 +1,7 @@
 # The programs that the apps `demo` and `e2e` run. They mostly wait, so they are not optimised.
 {
   pkgs,
+  rustPlatform,
   cargoDeps,
   rocksdbEnv,
 }:
@@ -12,16 +13,14 @@ let
 in
 {
   testbed = import ./rust.nix {
-    inherit (pkgs) rustPlatform;
-    inherit cargoDeps;
+    inherit rustPlatform cargoDeps;
     package = "kubernetes-vault-testbed";
     profile = "debug";
     paths = ofTheTestbed;
   };
 
   e2e = import ./rust.nix {
-    inherit (pkgs) rustPlatform;
-    inherit cargoDeps;
+    inherit rustPlatform cargoDeps;
     package = "kubernetes-vault-suites";
     test = "e2e";
     profile = "debug";
@@ -37,12 +36,12 @@ in
       "tests/fixtures"
       "tests/support"
     ];
-    nativeBuildInputs = [ pkgs.rustPlatform.bindgenHook ];
+    nativeBuildInputs = [ rustPlatform.bindgenHook ];
     env = rocksdbEnv;
   };
 
   # Runs Vault with testcontainers. It is a workspace of its own.
-  kind-vault = pkgs.rustPlatform.buildRustPackage {
+  kind-vault = rustPlatform.buildRustPackage {
     pname = "kind-vault";
     inherit (import ./workspace.nix) version;
     src = builtins.path {
@@ -50,7 +49,7 @@ in
       path = ../kind/vault;
       filter = path: type: baseNameOf path != "target";
     };
-    cargoDeps = pkgs.rustPlatform.importCargoLock { lockFile = ../kind/vault/Cargo.lock; };
+    cargoDeps = rustPlatform.importCargoLock { lockFile = ../kind/vault/Cargo.lock; };
     buildType = "debug";
     doCheck = false;
     auditable = false;

@@ -20,14 +20,6 @@ let
   };
 in
 {
-  # nixpkgs' own Rust: rustup's linker would bypass Nix's wrappers, and find no library.
-  compilers = [
-    pkgs.cargo
-    pkgs.clippy
-    pkgs.rustc
-    pkgs.rustfmt
-    pkgs.rustPlatform.bindgenHook
-  ];
   # What scripts/demo and the testbed start. The testbed downloads Vault, whose licence keeps it out of nixpkgs' cache.
   # For arm64 it builds Vault with Go.
   demo =

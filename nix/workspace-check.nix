@@ -2,10 +2,11 @@
 # with real servers need more than a sandbox offers: `make test` runs them.
 {
   pkgs,
+  rustPlatform,
   cargoDeps,
   rocksdbEnv,
 }:
-pkgs.rustPlatform.buildRustPackage {
+rustPlatform.buildRustPackage {
   pname = "workspace-check";
   inherit (import ./workspace.nix) version;
   src = import ./source.nix {
@@ -34,9 +35,7 @@ pkgs.rustPlatform.buildRustPackage {
   doCheck = false;
   auditable = false;
   nativeBuildInputs = [
-    pkgs.clippy
-    pkgs.rustfmt
-    pkgs.rustPlatform.bindgenHook
+    rustPlatform.bindgenHook
     # Unit tests start curl, mount and unshare.
     pkgs.curl
     pkgs.util-linux

@@ -63,7 +63,7 @@ why_not_offline() {
 }
 
 pinned_nixpkgs() {
-    sed -n 's/.*"rev": "\([0-9a-f]*\)".*/\1/p' flake.lock
+    sed -n '/"nixpkgs": {/,/"rev"/s/.*"rev": "\([0-9a-f]*\)".*/\1/p' flake.lock
 }
 
 docker_base() {

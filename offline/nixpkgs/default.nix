@@ -15,16 +15,19 @@ let
     inherit (build) runCommand runCommandCC;
     target = "${cpu}-unknown-linux-gnu";
   };
+  otherRust = name: throw "pkgs.${name} is nixpkgs' Rust, not that of rust-toolchain.toml: use the toolchain of flake.nix";
 in
 tools.packages
 // build
 // {
-  inherit (rust) fetchCrate;
-  rustPlatform = {
-    inherit (rust) importCargoLock buildRustPackage;
-    inherit (tools) bindgenHook;
-  };
+  inherit (rust) fetchCrate makeRustPlatform;
+  cargo = otherRust "cargo";
+  clippy = otherRust "clippy";
+  rustc = otherRust "rustc";
+  rustfmt = otherRust "rustfmt";
+  rustPlatform = otherRust "rustPlatform";
   stdenv.hostPlatform = {
+    inherit system;
     isx86_64 = cpu == "x86_64";
     go.GOARCH = if cpu == "x86_64" then "amd64" else "arm64";
   };

@@ -1,5 +1,5 @@
 {
-  description = "A stand-in for nixpkgs: the few attributes that nix/ uses, made of the machine's own tools";
+  description = "A stand-in for nixpkgs and rust-overlay: the few attributes that the flake uses, made of the machine's own tools";
 
   outputs =
     { self }:
@@ -13,5 +13,6 @@
           "aarch64-linux"
         ]
       );
+      lib.mkRustBin = { }: pkgs: import ./rust-overlay.nix { inherit (pkgs.stdenv.hostPlatform) system; };
     };
 }

@@ -1,4 +1,4 @@
-# nixpkgs' Rust functions with the machine's toolchain. The phases, their order and the directories are the same.
+# nixpkgs' Rust functions. The phases, their order and the directories are the same.
 {
   runCommand,
   runCommandCC,
@@ -50,6 +50,7 @@ let
       cp ${lockFile} $out/Cargo.lock
     '';
   buildRustPackage =
+    { cargo, rustc }:
     {
       pname,
       version,
@@ -89,8 +90,8 @@ let
           inherit src buildType;
         };
         nativeBuildInputs = nativeBuildInputs ++ [
-          tools.packages.cargo
-          tools.packages.rustc
+          cargo
+          rustc
         ];
       }
       ''
@@ -117,5 +118,10 @@ let
       '';
 in
 {
-  inherit fetchCrate importCargoLock buildRustPackage;
+  inherit fetchCrate;
+  makeRustPlatform = toolchain: {
+    inherit importCargoLock;
+    inherit (tools) bindgenHook;
+    buildRustPackage = buildRustPackage toolchain;
+  };
 }

@@ -25,8 +25,7 @@ let
   links = names: builtins.concatStringsSep "" (map link (builtins.filter builtins.isString (builtins.split "[ \n]+" names)));
   package = name: names: make name (links names);
 
-  # As in nixpkgs, the linker only finds libc.a if it is told where glibc.static is. The linker is GNU's, for which
-  # the order of libraries matters, and not rustup's lld.
+  # As in nixpkgs, the linker only finds libc.a if it is told where glibc.static is.
   static = make "glibc-static" "mkdir $out/lib";
   cc = builtins.toFile "cc" ''
     #!/bin/bash
@@ -34,7 +33,7 @@ let
       echo 'cannot find libc.a: add -L ''${pkgs.glibc.static}/lib' >&2
       exit 1
     fi
-    exec /usr/bin/gcc "$@" -fuse-ld=bfd
+    exec /usr/bin/gcc "$@"
   '';
   ldd = builtins.toFile "ldd" ''
     #!/bin/bash
@@ -43,13 +42,12 @@ let
   '';
 in
 rec {
+  inherit package;
   packages =
     builtins.mapAttrs package {
       actionlint = "actionlint";
       bash = "bash sh";
-      cargo = "cargo";
       cargo-deny = "cargo-deny";
-      clippy = "cargo-clippy clippy-driver";
       coreutils = "base64 basename cat chmod comm cp cut date df dirname echo env head id install kill ln ls mkdir mkfifo
         mktemp mv nproc od printf readlink realpath rm rmdir seq sha256sum sha512sum sleep sort stat tail tee timeout
         touch tr true uname uniq wc";
@@ -75,8 +73,6 @@ rec {
       openssl = "openssl";
       postgresql = "psql";
       rsync = "rsync";
-      rustc = "rustc rustdoc";
-      rustfmt = "cargo-fmt rustfmt";
       shellcheck = "shellcheck";
       skopeo = "skopeo";
       unzip = "unzip";
