@@ -25,7 +25,7 @@ in
     test = "e2e";
     profile = "debug";
     paths = ofTheTestbed ++ [
-      "charts/kubernetes-vault/policies"
+      "charts"
       "client"
       "crates"
       "deploy"

@@ -16,7 +16,7 @@ rustPlatform.buildRustPackage {
       "Cargo.lock"
       "Cargo.toml"
       "benches"
-      "charts/kubernetes-vault/policies"
+      "charts"
       "client"
       "clippy.toml"
       "crates"
