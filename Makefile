@@ -35,7 +35,7 @@ demo: ## delivers secrets on a real control plane with a real Vault (ARGS=--exit
 	@scripts/start-demo $(ARGS) || [[ $$? == 130 ]]
 
 .PHONY: test
-test: ## the tests that need no root, container engine or Nix, apart from the slow cases
+test: ## the unit tests, the compatibility suite, a short fault simulation, and each main job once on real servers
 	@scripts/test
 
 .PHONY: init-image
@@ -53,7 +53,7 @@ docs: ## builds the manual into target/manual, and checks its links
 ##@ Change the code
 
 .PHONY: ci
-ci: ## the gate for each change: `make lint`, `make test`, the evaluation of the flake, and a few slow cases
+ci: ## the gate for each change: `make lint`, `make test`, the evaluation of the flake, the other cases, and a few slow ones
 	@scripts/ci
 
 .PHONY: test-changed
@@ -65,7 +65,7 @@ test-changed: ## before a pull request: `make ci`, and the checks of the subject
 
 .PHONY: test-all
 test-all: check test-flake ## for a release: everything, with the upgrades, the seeded bugs, the images, Nix and kind
-	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test
+	@KV_KUBERNETES=$${KV_KUBERNETES:-default} $(MAKE) test test-others
 	@$(MAKE) test-rest
 
 .PHONY: lint
@@ -111,8 +111,12 @@ deny: ## licences, bans and sources of all dependencies, and advisories if their
 test-flake: ## evaluates the flake, and builds nothing (left out without Nix)
 	@scripts/flake
 
+.PHONY: test-others
+test-others: ## the tests that `make test` leaves out, apart from the slow cases
+	@scripts/test --others
+
 .PHONY: test-newer
-test-newer: ## after `make test` on an older Kubernetes: the cases that need a newer one. It may compile Kubernetes
+test-newer: ## after `make test test-others` on an older Kubernetes: the cases that need a newer one. It may compile Kubernetes
 	@scripts/test --newer
 
 ##@ Checks of one subject. tests/changed-paths.tsv says which change needs which

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # For `make demo` and `make test`, which compile no server. To be sourced in the root of the repository.
 
-# use_prebuilt_servers [--demo]: runs scripts/ready with the newest servers that this machine has or can download, unless
+# use_prebuilt_servers [OPTION]: runs scripts/ready with the newest servers that this machine has or can download, unless
 # KV_KUBERNETES names one. Sets HELM_DIRECTORY. With KV_TESTBED_BIN, that program gets the servers, and nothing is built.
 use_prebuilt_servers() {
     local programs directories

@@ -92,13 +92,13 @@ fn main() -> ExitCode {
             }
 
             let pool = match needs {
-                Needs::ApiServer => api_servers,
+                Needs::ApiServer | Needs::Installed => api_servers,
                 Needs::Cluster | Needs::OpenBao => with_nodes,
                 Needs::Java => with_java,
                 Needs::Argo => with_argo,
             };
             runner.add(case.name, pool, Access::Exclusive, async move |bed| {
-                clusters::empty(bed).await?;
+                clusters::prepare(bed, needs).await?;
                 function(bed).await
             });
         });

@@ -9,7 +9,7 @@ use support::installation::workload::field;
 
 testbed::cases! {
     Any: a_pod_holds_a_token_that_reads_a_secret,
-    Any: main_job_in_three_modes,
+    #[short] Any: main_job_in_three_modes,
     Any: another_mount_of_approle_is_served,
 }
 

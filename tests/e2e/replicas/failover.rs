@@ -30,7 +30,7 @@ const PARTED: Duration = Duration::from_millis(10_000);
 const LAST_ANSWER: Duration = Duration::from_secs(2);
 
 testbed::cases! {
-    Testbed: main_job_with_a_lost_leader,
+    #[short] Testbed: main_job_with_a_lost_leader,
     #[pages("docs/from-the-go-version.md")]
     #[slow] Testbed: the_go_versions_manifests_survive_a_lost_leader,
 }

@@ -27,7 +27,7 @@ pub(crate) const KINDS: &str = "all,configmap,secret,serviceaccount,role,rolebin
 
 testbed::cases! {
     #[pages("README.md", "docs/first-secret.md", INSTALLATION)]
-    Cluster: the_readme_installs_and_uninstalls_everything = readme,
+    #[short] Cluster: the_readme_installs_and_uninstalls_everything = readme,
     #[pages("README.md", "docs/other-installations.md")]
     #[slow] Cluster: the_trial_without_the_label_installs_and_uninstalls = trial,
     #[pages("docs/other-installations.md")]

@@ -11,6 +11,7 @@ use testbed::{Builder, ControlPlaneOptions, Image, Testbed, VaultOptions};
 
 use super::helm::remove_policies;
 use super::shell::Shell;
+use crate::injection::set_shared_release;
 
 pub(crate) type Function = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<()>>;
 
@@ -19,6 +20,8 @@ pub(crate) type Function = for<'a> fn(&'a Testbed) -> LocalBoxFuture<'a, Result<
 pub(crate) enum Needs {
     /// A control plane without nodes: it accepts or refuses objects, but runs nothing.
     ApiServer,
+    /// The same, with the chart and its default values. Cases share that installation, and each has its own namespace.
+    Installed,
     /// Nodes and a Vault over https, without any installation.
     Cluster,
     /// The same with OpenBao, which has namespaces.
@@ -33,7 +36,7 @@ impl Needs {
     /// Returns how to get the programs that this run lacks.
     pub(crate) fn missing(self) -> Option<&'static str> {
         let (variable, remedy) = match self {
-            Self::ApiServer | Self::Cluster => return None,
+            Self::ApiServer | Self::Installed | Self::Cluster => return None,
             Self::OpenBao => ("KV_OPENBAO", "KV_OPENBAO=default"),
             Self::Java => ("KV_JAVA", "make test-certificates"),
             Self::Argo => ("KV_ARGO", "make argo"),
@@ -93,6 +96,14 @@ pub(crate) async fn start_api_server() -> Result<Testbed> {
     let options = ControlPlaneOptions { without_type_checks: true, ..ControlPlaneOptions::default() };
 
     Testbed::builder().control_plane(options).nodes(0).without_vault().start().await
+}
+
+/// Brings the servers into the state that the next case needs.
+pub(crate) async fn prepare(bed: &Testbed, needs: Needs) -> Result<()> {
+    let is_shared = matches!(needs, Needs::Installed);
+    set_shared_release(bed, is_shared).await?;
+
+    if is_shared { Ok(()) } else { empty(bed).await }
 }
 
 /// Removes what an earlier case has left.

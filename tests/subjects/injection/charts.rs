@@ -4,35 +4,34 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
 use testbed::Testbed;
 
-use super::{Release, container, dry_run, environment, init_variable, named, names, pod, with_env, with_release};
+use super::{Release, container, dry_run, environment, init_variable, named, names, pod, with_env};
 
 const FILES: (&str, &str) = ("secret-files", "a=secret/a#k");
 const BACKUP: &str = "backup.velero.io/backup-volumes";
 
 pub(super) async fn completed(bed: &Testbed) -> Result<()> {
-    with_release(bed, "charts", &["--set=calls.enabled=true"], async |release| {
-        environment::replaced(release).await.context("vault-secret-env")?;
-        environment::doubtful_texts(release).await.context("doubtful texts")?;
-        environment::inside_values(release).await.context("references inside values")?;
+    let release = &Release::shared(bed, "charts").await?;
 
-        environment::certificates(release).await.context("certificates for the pod")?;
-        secrets_path(release).await.context("vault-secrets-path")?;
-        own_mount(release).await.context("a mount at another path")?;
-        pod_resources(release).await.context("pod-level resources")?;
-        owners(release).await.context("owners of files")?;
-        backups(release).await.context("Velero")?;
-        references(release).await.context("the table of references")?;
+    environment::replaced(release).await.context("vault-secret-env")?;
+    environment::doubtful_texts(release).await.context("doubtful texts")?;
+    environment::inside_values(release).await.context("references inside values")?;
 
-        let stored = release.accepted(&pod(&[], json!({}))).await?;
-        ensure!(init_variable(&stored, "CALL_AFTER")["value"] == "2s", "a blocked push leads to no call: {stored}");
+    environment::certificates(release).await.context("certificates for the pod")?;
+    secrets_path(release).await.context("vault-secrets-path")?;
+    own_mount(release).await.context("a mount at another path")?;
+    pod_resources(release).await.context("pod-level resources")?;
+    owners(release).await.context("owners of files")?;
+    backups(release).await.context("Velero")?;
+    references(release).await.context("the table of references")?;
 
-        for windows in [json!({"os": {"name": "windows"}}), json!({"nodeSelector": {"kubernetes.io/os": "windows"}})] {
-            release.refuses(&pod(&[], windows), &["needs Linux"]).await?;
-        }
+    let stored = release.accepted(&pod(&[], json!({}))).await?;
+    ensure!(init_variable(&stored, "CALL_AFTER")["value"] == "2s", "a blocked push leads to no call: {stored}");
 
-        Ok(())
-    })
-    .await
+    for windows in [json!({"os": {"name": "windows"}}), json!({"nodeSelector": {"kubernetes.io/os": "windows"}})] {
+        release.refuses(&pod(&[], windows), &["needs Linux"]).await?;
+    }
+
+    Ok(())
 }
 
 async fn secrets_path(release: &Release<'_>) -> Result<()> {

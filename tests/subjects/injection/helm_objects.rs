@@ -5,53 +5,52 @@ use serde_json::{Value, json};
 use testbed::Testbed;
 
 use super::missing_label::{create, wait_for};
-use super::{create_namespace, post, with_release};
+use super::{Release, create_namespace, post};
 
 const MARK: &str = "pod.boostport.com/vault-references";
 const INSIDE: &str = "${vault:secret/shop/db#password}";
 
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
-    with_release(bed, "marks", &[], async |release| {
-        let namespace = &release.namespace;
-        let unmarked = from_helm("Secret", INSIDE);
-        wait_for(bed, namespace, &unmarked, "--post-renderer").await?;
+    let release = &Release::shared(bed, "marks").await?;
 
-        for (value, is_reference) in values() {
-            for kind in ["Secret", "ConfigMap"] {
-                let result = create(bed, namespace, &from_helm(kind, &value)).await?;
-                ensure!(result.starts_with("refused") == is_reference, "{kind} with {value:.80}: {result}");
-            }
+    let namespace = &release.namespace;
+    let unmarked = from_helm("Secret", INSIDE);
+    wait_for(bed, namespace, &unmarked, "--post-renderer").await?;
+
+    for (value, is_reference) in values() {
+        for kind in ["Secret", "ConfigMap"] {
+            let result = create(bed, namespace, &from_helm(kind, &value)).await?;
+            ensure!(result.starts_with("refused") == is_reference, "{kind} with {value:.80}: {result}");
         }
+    }
 
-        for (field, entries) in [
-            ("labels", json!({})),
-            ("labels", json!({"app.kubernetes.io/managed-by": "Helm", "velero.io/restore-name": "a"})),
-            ("annotations", json!({MARK: "allowed"})),
-            ("annotations", json!({"vault.security.banzaicloud.io/vault-role": "a"})),
-        ] {
-            let mut secret = unmarked.clone();
-            secret["metadata"][field] = entries;
-            ensure!(create(bed, namespace, &secret).await? == "passed", "{secret}");
-        }
+    for (field, entries) in [
+        ("labels", json!({})),
+        ("labels", json!({"app.kubernetes.io/managed-by": "Helm", "velero.io/restore-name": "a"})),
+        ("annotations", json!({MARK: "allowed"})),
+        ("annotations", json!({"vault.security.banzaicloud.io/vault-role": "a"})),
+    ] {
+        let mut secret = unmarked.clone();
+        secret["metadata"][field] = entries;
+        ensure!(create(bed, namespace, &secret).await? == "passed", "{secret}");
+    }
 
-        for (field, key) in [
-            ("labels", "helm.sh/chart"),
-            ("annotations", "helm.sh/hook"),
-            ("annotations", "argocd.argoproj.io/tracking-id"),
-        ] {
-            let mut secret = unmarked.clone();
-            secret["metadata"] = json!({"name": "db", field: {key: "a"}});
-            ensure!(create(bed, namespace, &secret).await?.starts_with("refused"), "{secret}");
-        }
+    for (field, key) in [
+        ("labels", "helm.sh/chart"),
+        ("annotations", "helm.sh/hook"),
+        ("annotations", "argocd.argoproj.io/tracking-id"),
+    ] {
+        let mut secret = unmarked.clone();
+        secret["metadata"] = json!({"name": "db", field: {key: "a"}});
+        ensure!(create(bed, namespace, &secret).await?.starts_with("refused"), "{secret}");
+    }
 
-        create_namespace(bed, "unwatched").await?;
-        ensure!(create(bed, "unwatched", &unmarked).await? == "passed");
-        updates(bed, namespace).await?;
+    create_namespace(bed, "unwatched").await?;
+    ensure!(create(bed, "unwatched", &unmarked).await? == "passed");
+    updates(bed, namespace).await?;
 
-        bed.kubectl(&["annotate", "namespace", namespace, &format!("{MARK}=allowed")]).await?;
-        wait_for(bed, namespace, &unmarked, "passed").await
-    })
-    .await
+    bed.kubectl(&["annotate", "namespace", namespace, &format!("{MARK}=allowed")]).await?;
+    wait_for(bed, namespace, &unmarked, "passed").await
 }
 
 async fn updates(bed: &Testbed, namespace: &str) -> Result<()> {

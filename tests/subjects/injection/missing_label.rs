@@ -5,30 +5,29 @@ use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use super::label_removal::{outcome, unlabelled, workload};
-use super::{PREFIX, container, create_namespace, pod, with_env, with_release};
+use super::{PREFIX, Release, container, create_namespace, pod, with_env};
 use crate::helpers::LIMIT;
 
 const REFERENCE: &str = "vault:secret/shop/web#password";
 const HAS_REFERENCE: &str = "has a vault: reference in a variable";
 
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
-    with_release(bed, "missing", &[], async |release| {
-        let forgotten = plain(&[], REFERENCE);
-        wait_for(bed, &release.namespace, &forgotten, "warned").await?;
-        wait_for(bed, &release.namespace, &workload("Deployment", &forgotten), "refused").await?;
+    let release = &Release::shared(bed, "missing").await?;
 
-        for (object, words) in objects() {
-            let result = create(bed, &release.namespace, &object).await?;
-            let is_refused = words != "passed" && object["kind"] != "Pod";
-            ensure!(result.contains(words) && result.starts_with("refused") == is_refused, "{object}: {result}");
-            ensure!(!result.contains(REFERENCE), "a warning repeats a value: {result}");
-        }
+    let forgotten = plain(&[], REFERENCE);
+    wait_for(bed, &release.namespace, &forgotten, "warned").await?;
+    wait_for(bed, &release.namespace, &workload("Deployment", &forgotten), "refused").await?;
 
-        create_namespace(bed, "unwatched").await?;
-        ensure!(create(bed, "unwatched", &forgotten).await? == "passed");
-        Ok(())
-    })
-    .await
+    for (object, words) in objects() {
+        let result = create(bed, &release.namespace, &object).await?;
+        let is_refused = words != "passed" && object["kind"] != "Pod";
+        ensure!(result.contains(words) && result.starts_with("refused") == is_refused, "{object}: {result}");
+        ensure!(!result.contains(REFERENCE), "a warning repeats a value: {result}");
+    }
+
+    create_namespace(bed, "unwatched").await?;
+    ensure!(create(bed, "unwatched", &forgotten).await? == "passed");
+    Ok(())
 }
 
 pub(super) async fn wait_for(bed: &Testbed, namespace: &str, object: &Value, words: &str) -> Result<()> {

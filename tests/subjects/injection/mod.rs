@@ -1,6 +1,7 @@
 //! The admission policies for the label, on a real API server: `v1` from Kubernetes 1.36, and `v1beta1` before.
 //!
-//! No pod runs. A validating policy sees all namespaces, so each case removes its policies.
+//! No pod runs. A validating policy sees all namespaces, so each case removes its policies, unless it shares the
+//! installation with the default values.
 
 mod annotations;
 mod charts;
@@ -30,17 +31,17 @@ mod tools;
 mod upgrade;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::{Api, ListParams};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
+use crate::helpers::clusters::empty;
 use crate::helpers::helm::{BINDING, done, remove_policies};
 
 testbed::cases! {
-    #[newer] ApiServer: injection_gives_the_golden_results = golden::unchanged,
-    ApiServer: injection_completes_labelled_pods = pods::completed,
-    ApiServer: injection_completes_the_pods_of_charts = charts::completed,
-    ApiServer: injection_resolves_secrets_and_configmaps = objects::resolved,
+    #[short] #[newer] ApiServer: injection_gives_the_golden_results = golden::unchanged,
     ApiServer: injection_refuses_with_cause_and_remedy = refusals::refused,
     ApiServer: injection_keeps_settings_as_text = installations::settings,
     ApiServer: injection_works_beside_another_installation = installations::two,
@@ -48,22 +49,26 @@ testbed::cases! {
     ApiServer: injection_leaves_validation_after_uninstall = installations::reinstalled,
     ApiServer: injection_completes_pods_with_vault_role = service_account::completed,
     ApiServer: injection_guards_the_label_of_a_workload = label_removal::guarded,
-    ApiServer: injection_refuses_a_missing_label = missing_label::refused,
     #[pages("docs/annotations.md")]
     #[newer] ApiServer: injection_refuses_settings_without_effect = no_effect::refused,
     ApiServer: injection_refuses_a_login_that_is_off = no_effect::login_is_off,
     #[newer] ApiServer: injection_lets_a_faulty_workload_go_on = old_faults::go_on,
-    #[newer] ApiServer: injection_refuses_an_unmarked_secret_from_helm = helm_objects::refused,
-    #[gate] ApiServer: injection_refuses_each_slip_with_each_tool = tools::refuse_slips,
-    ApiServer: injection_limits_the_lifetime_of_tokens = tokens::limited,
-    ApiServer: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
-    ApiServer: injection_gives_no_root_on_openshift = security_context::on_openshift,
     ApiServer: injection_takes_a_security_context = security_context::from_values,
-    #[gate] ApiServer: injection_leaves_outside_text_alone = outside_text::stays_text,
-    ApiServer: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     #[gate] ApiServer: injection_keeps_the_pods_of_a_rollout_ready = rollouts::stay_ready,
     #[slow] ApiServer: injection_agrees_with_lint_on_random_pods = golden::random_pods,
     #[gate] ApiServer: released_policies_upgrade_and_roll_back = upgrade::policies,
+    // These follow each other, so that the chart is installed once for all.
+    Installed: injection_completes_labelled_pods = pods::completed,
+    Installed: injection_completes_the_pods_of_charts = charts::completed,
+    Installed: injection_resolves_secrets_and_configmaps = objects::resolved,
+    Installed: injection_refuses_a_missing_label = missing_label::refused,
+    #[newer] Installed: injection_refuses_an_unmarked_secret_from_helm = helm_objects::refused,
+    #[gate] Installed: injection_refuses_each_slip_with_each_tool = tools::refuse_slips,
+    Installed: injection_limits_the_lifetime_of_tokens = tokens::limited,
+    Installed: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
+    Installed: injection_gives_no_root_on_openshift = security_context::on_openshift,
+    #[gate] Installed: injection_leaves_outside_text_alone = outside_text::stays_text,
+    Installed: injection_repairs_a_pod_that_velero_restores = restore::repaired,
     NoServer: injection_agrees_with_lint = golden::agree_with_lint,
     #[pages("docs/annotations.md")]
     NoServer: injection_annotations_agree_everywhere = annotations::agree,
@@ -75,6 +80,9 @@ testbed::cases! {
 }
 
 pub(crate) const PREFIX: &str = "pod.boostport.com/vault-";
+
+/// The release with the default values, which cases share.
+const SHARED: &str = "shared";
 
 /// An installation of the chart in the namespace `name`. It watches the namespaces that start with `name-`.
 pub(crate) struct Release<'a> {
@@ -92,6 +100,13 @@ impl<'a> Release<'a> {
         let misspelt = pod(&[("kep", "true")], json!({}));
         release.wait_for_refusal(&misspelt, "vault-kep is unknown").await?;
         Ok(release)
+    }
+
+    /// Returns the installation that cases with `Needs::Installed` share, with a namespace for this case alone.
+    async fn shared(bed: &'a Testbed, case: &str) -> Result<Self> {
+        let namespace = format!("{SHARED}-{case}");
+        create_namespace(bed, &namespace).await?;
+        Ok(Self { bed, name: SHARED, namespace })
     }
 
     async fn apply(bed: &'a Testbed, name: &'a str, values: &[&str]) -> Result<Self> {
@@ -176,6 +191,20 @@ fn without_kubelet_check(value: Value) -> Value {
         }
         other => other,
     }
+}
+
+/// Installs or removes the shared release, unless the previous case has left the cluster as the next one needs it.
+pub(crate) async fn set_shared_release(bed: &Testbed, is_wanted: bool) -> Result<()> {
+    let records = Api::<Secret>::namespaced(bed.client().clone(), SHARED);
+    let is_installed = !records.list_metadata(&ListParams::default().labels("owner=helm")).await?.items.is_empty();
+
+    if is_wanted && !is_installed {
+        empty(bed).await?;
+        Release::install(bed, SHARED, &[]).await?;
+    } else if is_installed && !is_wanted {
+        Release::shared(bed, "apps").await?.remove().await?;
+    }
+    Ok(())
 }
 
 /// Runs `case` with an installation, which is also removed if the case fails.

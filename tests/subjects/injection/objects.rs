@@ -6,23 +6,21 @@ use testbed::{Testbed, poll_until};
 
 use super::{
     Release, container, create_namespace, dry_run, from_file, from_secret, init_variable, named, names, pod, with_env,
-    with_release,
 };
 use crate::helpers::LIMIT;
 
 const RESOLVE: (&str, &str) = ("resolve", "Secret/db, configmap/web");
 
 pub(super) async fn resolved(bed: &Testbed) -> Result<()> {
-    with_release(bed, "objects", &[], async |release| {
-        named_objects(release).await.context("named objects")?;
-        other_objects(release).await.context("other objects")?;
-        owners(release).await.context("owners of copies")?;
-        open_shift(release).await.context("OpenShift")?;
-        encoded_variable(release).await.context("urlquery")?;
-        large(release).await.context("large pods")?;
-        refused(release).await.context("refusals")
-    })
-    .await
+    let release = &Release::shared(bed, "objects").await?;
+
+    named_objects(release).await.context("named objects")?;
+    other_objects(release).await.context("other objects")?;
+    owners(release).await.context("owners of copies")?;
+    open_shift(release).await.context("OpenShift")?;
+    encoded_variable(release).await.context("urlquery")?;
+    large(release).await.context("large pods")?;
+    refused(release).await.context("refusals")
 }
 
 /// The `spec` of a pod that reads objects in each way.
@@ -156,7 +154,7 @@ async fn owners(release: &Release<'_>) -> Result<()> {
 }
 
 async fn open_shift(release: &Release<'_>) -> Result<()> {
-    let namespace = "objects-openshift";
+    let namespace = "shared-objects-openshift";
     create_namespace(release.bed, namespace).await?;
     release.bed.kubectl(&["annotate", "namespace", namespace, "openshift.io/sa.scc.uid-range=1000/10"]).await?;
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use support::programs;
 use testbed::Testbed;
 
-use super::{from_file, init_variable, named, pod, with_env, with_release};
+use super::{Release, from_file, init_variable, named, pod, with_env};
 use crate::helpers::clusters::file;
 
 const SENTENCES: [&str; 8] = [
@@ -36,42 +36,40 @@ const HOSTILE: [&str; 6] = [
 const LITERAL: [(&str, &str); 2] = [("literal-env", "true"), ("secret-env", "KEY=secret/shop/db#password")];
 
 pub(super) async fn stays_text(bed: &Testbed) -> Result<()> {
-    with_release(bed, "outside", &[], async |release| {
-        let titled = |options, text| pod(options, with_env(&[("TITLE", text)]));
-        let variable = |stored: &Value, name| named(&stored["spec"]["containers"][0]["env"], name).clone();
-        let mut admitted = Vec::new();
-        for text in SENTENCES {
-            let stored = release.accepted(&titled(&[], text)).await?;
-            ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
-            admitted.push(titled(&[], text));
-        }
+    let release = &Release::shared(bed, "outside").await?;
 
-        for text in MISSPELT {
-            release.refuses(&titled(&[], text), &["is not a valid reference"]).await?;
-        }
+    let titled = |options, text| pod(options, with_env(&[("TITLE", text)]));
+    let variable = |stored: &Value, name| named(&stored["spec"]["containers"][0]["env"], name).clone();
+    let mut admitted = Vec::new();
+    for text in SENTENCES {
+        let stored = release.accepted(&titled(&[], text)).await?;
+        ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
+        admitted.push(titled(&[], text));
+    }
 
-        for text in MISSPELT.into_iter().chain(HOSTILE) {
-            let stored = release.accepted(&titled(&LITERAL, text)).await?;
-            ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
-            ensure!(variable(&stored, "KEY") == from_file("app", "KEY"), "{stored}");
-            ensure!(init_variable(&stored, "SECRET_ENV")["value"] == "app/KEY=secret/shop/db#password", "{stored}");
-            ensure!(!stored["spec"]["initContainers"].to_string().contains("TITLE"), "{stored}");
-            admitted.push(titled(&LITERAL, text));
-        }
+    for text in MISSPELT {
+        release.refuses(&titled(&[], text), &["is not a valid reference"]).await?;
+    }
 
-        let copied = |options| pod(options, with_env(&[("ARGO_TEMPLATE", r#"{"value":"${vault:secret/a#k}"}"#)]));
-        ensure!(init_variable(&release.accepted(&copied(&LITERAL)).await?, "POD_TEXT_0").is_null());
+    for text in MISSPELT.into_iter().chain(HOSTILE) {
+        let stored = release.accepted(&titled(&LITERAL, text)).await?;
+        ensure!(variable(&stored, "TITLE")["value"] == text, "{stored}");
+        ensure!(variable(&stored, "KEY") == from_file("app", "KEY"), "{stored}");
+        ensure!(init_variable(&stored, "SECRET_ENV")["value"] == "app/KEY=secret/shop/db#password", "{stored}");
+        ensure!(!stored["spec"]["initContainers"].to_string().contains("TITLE"), "{stored}");
+        admitted.push(titled(&LITERAL, text));
+    }
 
-        release.refuses(&titled(&[("literal-env", "yes")], "text"), &["literal-env must be"]).await?;
+    let copied = |options| pod(options, with_env(&[("ARGO_TEMPLATE", r#"{"value":"${vault:secret/a#k}"}"#)]));
+    ensure!(init_variable(&release.accepted(&copied(&LITERAL)).await?, "POD_TEXT_0").is_null());
 
-        for (number, pod) in admitted.iter_mut().enumerate() {
-            pod["metadata"]["name"] = json!(format!("pod-{number}"));
-        }
-        let path = file(bed, "outside.json", &json!(admitted).to_string())?;
-        let lint =
-            tokio::process::Command::new(programs::controller()?).args(["lint", "--strict", &path]).output().await?;
-        ensure!(lint.status.success(), "{}", String::from_utf8_lossy(&lint.stdout));
-        Ok(())
-    })
-    .await
+    release.refuses(&titled(&[("literal-env", "yes")], "text"), &["literal-env must be"]).await?;
+
+    for (number, pod) in admitted.iter_mut().enumerate() {
+        pod["metadata"]["name"] = json!(format!("pod-{number}"));
+    }
+    let path = file(bed, "outside.json", &json!(admitted).to_string())?;
+    let lint = tokio::process::Command::new(programs::controller()?).args(["lint", "--strict", &path]).output().await?;
+    ensure!(lint.status.success(), "{}", String::from_utf8_lossy(&lint.stdout));
+    Ok(())
 }

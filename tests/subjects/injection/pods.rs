@@ -4,9 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::{
-    PREFIX, Release, container, create_namespace, from_file, init_variable, named, names, pod, with_env, with_release,
-};
+use super::{PREFIX, Release, container, create_namespace, from_file, init_variable, named, names, pod, with_env};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 
@@ -14,22 +12,21 @@ const PASSWORD: (&str, &str) = ("PASSWORD", "vault:secret/shop/db#password");
 const FILES: (&str, &str) = ("secret-files", "a=secret/shop/db#a\n");
 
 pub(super) async fn completed(bed: &Testbed) -> Result<()> {
-    with_release(bed, "pods", &["--set=injection.image.tag=test,calls.enabled=true"], async |release| {
-        token(release).await.context("a token")?;
-        roles(release).await.context("names of AppRoles")?;
-        variables(release).await.context("variables")?;
-        text(release).await.context("values that are not references")?;
-        files(release).await.context("files")?;
+    let release = &Release::shared(bed, "pods").await?;
 
-        options(release).await.context("options")?;
-        users(release).await.context("users")?;
-        host_network(release).await.context("hostNetwork")?;
-        large(release).await.context("twenty containers")?;
-        left_alone(release).await.context("pods that are left alone")?;
-        restricted(release).await.context("restricted, with a quota")?;
-        jobs(release).await.context("a Job and a CronJob")
-    })
-    .await
+    token(release).await.context("a token")?;
+    roles(release).await.context("names of AppRoles")?;
+    variables(release).await.context("variables")?;
+    text(release).await.context("values that are not references")?;
+    files(release).await.context("files")?;
+
+    options(release).await.context("options")?;
+    users(release).await.context("users")?;
+    host_network(release).await.context("hostNetwork")?;
+    large(release).await.context("twenty containers")?;
+    left_alone(release).await.context("pods that are left alone")?;
+    restricted(release).await.context("restricted, with a quota")?;
+    jobs(release).await.context("a Job and a CronJob")
 }
 
 async fn token(release: &Release<'_>) -> Result<()> {
@@ -40,7 +37,8 @@ async fn token(release: &Release<'_>) -> Result<()> {
 
     plain["metadata"]["labels"] = json!({});
     let mut expected = release.accepted(&plain).await?["spec"].take();
-    let added: serde_json::Map<String, Value> = serde_yaml::from_str(include_str!("token-pod.yaml"))?;
+    let added = include_str!("token-pod.yaml").replace("VERSION", env!("CARGO_PKG_VERSION"));
+    let added: serde_json::Map<String, Value> = serde_yaml::from_str(&added)?;
     expected.as_object_mut().context("no spec")?.extend(added);
     ensure!(stored["spec"] == expected, "{}\n\ninstead of {expected}", stored["spec"]);
     Ok(())
@@ -254,7 +252,7 @@ async fn left_alone(release: &Release<'_>) -> Result<()> {
 }
 
 async fn restricted(release: &Release<'_>) -> Result<()> {
-    let (bed, namespace) = (release.bed, "pods-restricted");
+    let (bed, namespace) = (release.bed, "shared-restricted");
     create_namespace(bed, namespace).await?;
     bed.kubectl(&["label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted"]).await?;
     let hard = "--hard=requests.cpu=1,requests.memory=1Gi,limits.cpu=1,limits.memory=1Gi";

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use support::installation::controller::json_stream;
 use testbed::{Testbed, poll_until};
 
-use super::{container, dry_run, from_secret, pod, with_release};
+use super::{Release, container, dry_run, from_secret, pod};
 use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 
@@ -16,37 +16,36 @@ use crate::helpers::clusters::file;
 const ROUNDS_MAX: usize = 200;
 
 pub(super) async fn repaired(bed: &Testbed) -> Result<()> {
-    with_release(bed, "restore", &[], async |release| {
-        let mut app = container("app", &[("A", "vault:secret/a#k"), ("URL", "a:${vault:secret/a#k encode=url}@db")]);
-        list(&mut app["env"])?.extend([from_secret("B", "db"), from_secret("C", "other"), from_secret("D", "cache")]);
+    let release = &Release::shared(bed, "restore").await?;
 
-        let spec = json!({"initContainers": [container("migrate", &[("A", "vault:secret/b#k")])], "containers": [app]});
-        let mut options = vec![("resolve", "secret/db,secret/cache")];
-        options.extend(bed.control_plane().is_at_least(36).then_some(("on-change", "restart-containers")));
+    let mut app = container("app", &[("A", "vault:secret/a#k"), ("URL", "a:${vault:secret/a#k encode=url}@db")]);
+    list(&mut app["env"])?.extend([from_secret("B", "db"), from_secret("C", "other"), from_secret("D", "cache")]);
 
-        let mut saved = dry_run(bed, &release.namespace, &pod(&options, spec)).await?.map_err(anyhow::Error::msg)?;
-        // A webhook and Velero's helper move what the policy has written.
-        list(&mut saved["spec"]["containers"][0]["env"])?.insert(0, json!({"name": "ADDED", "value": "a"}));
-        list(&mut saved["spec"]["initContainers"])?.insert(0, container("restore-wait", &[]));
-        saved["metadata"]["labels"]["velero.io/restore-name"] = json!("a");
+    let spec = json!({"initContainers": [container("migrate", &[("A", "vault:secret/b#k")])], "containers": [app]});
+    let mut options = vec![("resolve", "secret/db,secret/cache")];
+    options.extend(bed.control_plane().is_at_least(36).then_some(("on-change", "restart-containers")));
 
-        let restore = async |pod| dry_run(bed, &release.namespace, pod).await?.map_err(anyhow::Error::msg);
-        let expected = restore(&saved).await?;
+    let mut saved = dry_run(bed, &release.namespace, &pod(&options, spec)).await?.map_err(anyhow::Error::msg)?;
+    // A webhook and Velero's helper move what the policy has written.
+    list(&mut saved["spec"]["containers"][0]["env"])?.insert(0, json!({"name": "ADDED", "value": "a"}));
+    list(&mut saved["spec"]["initContainers"])?.insert(0, container("restore-wait", &[]));
+    saved["metadata"]["labels"]["velero.io/restore-name"] = json!("a");
 
-        let damaged = json!(serde_json::from_value::<Pod>(saved.clone())?);
-        ensure!(!damaged.to_string().contains("fileKeyRef"), "these types are newer than those of Velero");
-        let restored = poll_until("the policy", LIMIT, || async { Ok(restore(&damaged).await.ok()) }).await;
-        ensure!(restored.or(restore(&damaged).await)?["spec"] == expected["spec"], "the restored pod differs");
+    let restore = async |pod| dry_run(bed, &release.namespace, pod).await?.map_err(anyhow::Error::msg);
+    let expected = restore(&saved).await?;
 
-        let mut with_role = damaged.clone();
-        with_role["metadata"]["labels"] = json!({"pod.boostport.com/vault-role": "a", "velero.io/restore-name": "a"});
-        ensure!(restore(&with_role).await?["spec"] == expected["spec"], "the pod with vault-role differs");
+    let damaged = json!(serde_json::from_value::<Pod>(saved.clone())?);
+    ensure!(!damaged.to_string().contains("fileKeyRef"), "these types are newer than those of Velero");
+    let restored = poll_until("the policy", LIMIT, || async { Ok(restore(&damaged).await.ok()) }).await;
+    ensure!(restored.or(restore(&damaged).await)?["spec"] == expected["spec"], "the restored pod differs");
 
-        let result = leaves_other_pods_alone(bed, &release.namespace, damaged).await;
-        bed.kubectl(&["delete", "mutatingadmissionpolicy,mutatingadmissionpolicybinding", "copies-a-list"]).await?;
-        result
-    })
-    .await
+    let mut with_role = damaged.clone();
+    with_role["metadata"]["labels"] = json!({"pod.boostport.com/vault-role": "a", "velero.io/restore-name": "a"});
+    ensure!(restore(&with_role).await?["spec"] == expected["spec"], "the pod with vault-role differs");
+
+    let result = leaves_other_pods_alone(bed, &release.namespace, damaged).await;
+    bed.kubectl(&["delete", "mutatingadmissionpolicy,mutatingadmissionpolicybinding", "copies-a-list"]).await?;
+    result
 }
 
 /// The other policy notes in our damaged pod whether it has run after ours.

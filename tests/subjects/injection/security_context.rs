@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use testbed::{Testbed, poll_until};
 
-use super::{pod, with_release};
+use super::{Release, pod, with_release};
 use crate::helpers::LIMIT;
 
 const VALUES: &str = concat!(
@@ -29,23 +29,22 @@ fn ours(stored: &Value) -> Value {
 }
 
 pub(super) async fn on_openshift(bed: &Testbed) -> Result<()> {
-    with_release(bed, "openshift", &[], async |release| {
-        let not_root = with_copy(0o400, &json!({"runAsNonRoot": true}));
-        ensure!(ours(&release.accepted(&not_root).await?)["runAsUser"] == 0, "other clusters have changed");
+    let release = &Release::shared(bed, "openshift").await?;
 
-        bed.kubectl(&["annotate", "namespace", &release.namespace, "openshift.io/sa.scc.uid-range=1000/10"]).await?;
-        let context = poll_until("the annotation", LIMIT, async || {
-            let context = ours(&release.accepted(&not_root).await?);
-            Ok(context["seccompProfile"].is_null().then_some(context))
-        })
-        .await?;
-        ensure!(context["runAsUser"].is_null() && context["runAsNonRoot"] == true, "{context}");
+    let not_root = with_copy(0o400, &json!({"runAsNonRoot": true}));
+    ensure!(ours(&release.accepted(&not_root).await?)["runAsUser"] == 0, "other clusters have changed");
 
-        // With the SCC anyuid, this container may be root.
-        ensure!(ours(&release.accepted(&with_copy(0o400, &json!({}))).await?)["runAsUser"] == 0);
-        Ok(())
+    bed.kubectl(&["annotate", "namespace", &release.namespace, "openshift.io/sa.scc.uid-range=1000/10"]).await?;
+    let context = poll_until("the annotation", LIMIT, async || {
+        let context = ours(&release.accepted(&not_root).await?);
+        Ok(context["seccompProfile"].is_null().then_some(context))
     })
-    .await
+    .await?;
+    ensure!(context["runAsUser"].is_null() && context["runAsNonRoot"] == true, "{context}");
+
+    // With the SCC anyuid, this container may be root.
+    ensure!(ours(&release.accepted(&with_copy(0o400, &json!({}))).await?)["runAsUser"] == 0);
+    Ok(())
 }
 
 pub(super) async fn from_values(bed: &Testbed) -> Result<()> {

@@ -1,7 +1,7 @@
 # The `spec` of a pod with only the label, as the API server stores it. Other fields of the `spec` do not change.
 initContainers:
   - name: vault-init
-    image: localhost/kubernetes-vault/init:test
+    image: localhost/kubernetes-vault/init:VERSION
     imagePullPolicy: IfNotPresent
     env:
       - {name: VAULT_ROLE_ID, valueFrom: {configMapKeyRef: {name: kubernetes-vault-role-ids, key: shop.db}}}
@@ -37,5 +37,5 @@ volumes:
       defaultMode: 420
       sources:
         - serviceAccountToken:
-            {audience: "kubernetes-vault://pods/kubernetes-vault", expirationSeconds: 600, path: token}
+            {audience: "kubernetes-vault://shared/kubernetes-vault", expirationSeconds: 600, path: token}
         - configMap: {name: kubernetes-vault-ca}

@@ -23,7 +23,7 @@ testbed::cases! {
     #[pages("README.md", "docs/lint.md", "docs/find-old-secrets.md", PAGE)]
     #[slow] Cluster: lint_makes_a_chart_work_at_the_first_attempt = first_attempt,
     #[pages("docs/upgrading.md")]
-    Cluster: lint_lists_what_a_cluster_would_refuse = cluster::each_fault,
+    #[short] Cluster: lint_lists_what_a_cluster_would_refuse = cluster::each_fault,
     #[pages(PAGE)]
     #[slow] Cluster: installed_client_finds_an_old_secret_and_checks_a_chart = installed_client,
     #[pages(PAGE)]

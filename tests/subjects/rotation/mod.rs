@@ -4,6 +4,7 @@ pub(crate) mod cache;
 pub(crate) mod containers;
 pub(crate) mod database;
 mod guard;
+mod one_change;
 pub(crate) mod readiness;
 mod rollouts;
 mod warnings;
@@ -20,6 +21,7 @@ use crate::helpers::helm::remove_release;
 use crate::helpers::shell::Shell;
 
 testbed::cases! {
+    #[short] Cluster: rotation_brings_a_change_to_the_application = one_change::arrives,
     // It has 35 s to replace three pods before their credentials expire.
     #[gate] #[alone] Cluster: rotation_fails_no_call_to_the_database = database::no_call_fails,
     #[slow] Cluster: rotation_restarts_each_kind_or_says_why_not = workloads::kinds,

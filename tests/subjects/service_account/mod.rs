@@ -18,7 +18,7 @@ testbed::cases! {
     #[pages(PAGE, "docs/several-clusters.md")]
     OpenBao: service_account_uses_vault_namespaces = several_vaults::namespaces,
     #[pages(MIGRATION, PAGE)]
-    Cluster: service_account_serves_the_injectors_tutorial = tutorial,
+    #[short] Cluster: service_account_serves_the_injectors_tutorial = tutorial,
     #[pages(PAGE)]
     #[slow] Cluster: service_account_errors_name_their_remedy = errors,
     #[pages(PAGE)]

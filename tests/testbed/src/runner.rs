@@ -245,7 +245,8 @@ mod tests {
     #[test]
     fn marks_select_cases() {
         for (arguments, expected) in [
-            ("--when=test", "plain"),
+            ("--when=test", "short"),
+            ("--when=others", "plain"),
             ("--when=gate", "gate"),
             ("--when=slow", "gate slow"),
             ("--when=beyond-gate", "slow"),
@@ -256,6 +257,7 @@ mod tests {
         ] {
             let mut runner = runner(&Vec::from_iter(arguments.split(' ')));
             runner.marked(Marks::NONE.gate().alone()).add_without_servers("gate", || Ok(()));
+            runner.marked(Marks::NONE.short()).add_without_servers("short", || Ok(()));
             runner.add_without_servers("plain", || Ok(()));
             runner.marked(Marks::NONE.updates()).add_without_servers("updates", || Ok(()));
             runner.marked(Marks::NONE.slow().pages(&["a.md"])).add_without_servers("slow", || Ok(()));

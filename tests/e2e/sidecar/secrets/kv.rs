@@ -13,7 +13,7 @@ use support::releases;
 use crate::helpers::secret_pod::{SecretPod, allow};
 
 testbed::cases! {
-    Testbed: main_job_delivers_kv_secrets,
+    #[short] Testbed: main_job_delivers_kv_secrets,
     OpenBao: main_job_reads_from_a_vault_namespace,
     #[updates] Released: released_controller_serves_pods_with_secrets,
 }

@@ -47,9 +47,10 @@ pub enum Body<N, F> {
     On(N, F),
 }
 
-/// A case without marks runs with `make test`.
+/// A case without marks runs in `make ci`.
 #[derive(Clone, Copy)]
 pub struct Marks {
+    is_short: bool,
     is_slow: bool,
     is_in_gate: bool,
     is_repeated_on_newer: bool,
@@ -61,6 +62,7 @@ pub struct Marks {
 
 impl Marks {
     pub const NONE: Self = Self {
+        is_short: false,
         is_slow: false,
         is_in_gate: false,
         is_repeated_on_newer: false,
@@ -70,7 +72,12 @@ impl Marks {
         subject: "",
     };
 
-    /// It runs after a change of its subject, and not with `make test`.
+    /// It is on the short list of `make test`, which has one case for each main job.
+    pub const fn short(self) -> Self {
+        Self { is_short: true, ..self }
+    }
+
+    /// It runs after a change of its subject, and not in `make ci`.
     pub const fn slow(self) -> Self {
         Self { is_slow: true, ..self }
     }
@@ -85,7 +92,7 @@ impl Marks {
         Self { is_repeated_on_newer: true, ..self }
     }
 
-    /// It needs the programs of the last release, so `scripts/updates` runs it, and `make test` does not.
+    /// It needs the programs of the last release, so `scripts/updates` runs it, and `make ci` does not.
     pub const fn updates(self) -> Self {
         Self { needs_releases: true, ..self }
     }
@@ -107,7 +114,10 @@ impl Marks {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum When {
+    /// The short list.
     Test,
+    /// The cases that are neither on the short list nor slow.
+    Others,
     Gate,
     Slow,
     /// The slow cases that the gate does not run.
@@ -136,7 +146,8 @@ impl Selection {
     pub(super) fn has(&self, marks: Marks) -> bool {
         let is_due = match self.when {
             None => true,
-            Some(When::Test) => !marks.is_slow && !marks.needs_releases,
+            Some(When::Test) => marks.is_short,
+            Some(When::Others) => !marks.is_short && !marks.is_slow && !marks.needs_releases,
             Some(When::Slow) => marks.is_slow,
             Some(When::BeyondGate) => marks.is_slow && !marks.is_in_gate,
             Some(When::Gate) => marks.is_in_gate,
