@@ -52,11 +52,6 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ensure!(installed.status.success(), "{files:?}: {}", String::from_utf8_lossy(&installed.stderr));
         let before = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
 
-        // This would keep the images of the release.
-        let reused = with(&["upgrade", "released", ".", "--reuse-values"], Vec::new()).await?;
-        let error = String::from_utf8(reused.stderr)?;
-        ensure!(!reused.status.success() && error.contains("Pass your values file"), "{files:?} {values:?}: {error}");
-
         let upgraded = with(&["upgrade", "released", "."], in_chart(".")).await?;
         ensure!(upgraded.status.success(), "{files:?} {values:?}: {}", String::from_utf8_lossy(&upgraded.stderr));
 
@@ -85,12 +80,14 @@ async fn without_a_controller(bed: &Testbed) -> Result<()> {
     };
 
     let file = format!("--values={old}/values/no-controller.yaml");
-    done(bed, &["install", "released", &old, "--create-namespace", NAMESPACE, &file, login]).await?;
+    let image = format!("--set=injection.image.tag={}", releases::last().version);
+    done(bed, &["install", "released", &old, "--create-namespace", NAMESPACE, &file, login, &image]).await?;
     let before = settings().await?;
     ensure!(before.contains("https://vault") && before.contains("own"), "{before}");
 
     let upgrade = ["upgrade", "released", ".", NAMESPACE];
-    ensure!(!helm_in(bed, &[&upgrade[..], &["--reuse-values"]].concat()).await?.status.success());
+    let refusal = String::from_utf8(helm_in(bed, &[&upgrade[..], &["--reuse-values"]].concat()).await?.stderr)?;
+    ensure!(refusal.contains("injection.image.tag names an image"), "the old image stays: {refusal}");
 
     done(bed, &[&upgrade[..], &["--values=values/no-controller.yaml", login]].concat()).await?;
     let after = settings().await?;

@@ -187,7 +187,7 @@ pub(super) async fn keeps_what_was_edited(other: &Testbed) -> Result<()> {
 
     without_a_record(&site).await?;
 
-    site.run("vault auth disable staging && vault auth disable staging-jwt").await?;
+    site.run("helm uninstall named -n 2024 && vault auth disable staging && vault auth disable staging-jwt").await?;
     site.run(
         "k init approle --static-token --context testbed --store secret --pki-mount team/pki --application default.web",
     )
