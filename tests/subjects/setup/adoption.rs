@@ -75,7 +75,7 @@ async fn take_over(fixture: &Path) -> Result<()> {
         sed 's/^/    /' vault-ca.crt > ca && sed '/caCert:/r ca' rest > values.yaml && cp values.yaml old.yaml"#;
     site.run(&format!("RECORDED='{}' && {values}", file(&site.bed, "recorded.yaml", &recorded)?)).await?;
 
-    // Only the file of the scripts must be adopted first.
+    // The scripts of 0.9.0 wrote no `installation` into their file, so `init` must add that first.
     if !fixture.ends_with("0.9.0") {
         site.says("kubernetes-vault apply values.yaml", "Nothing to do.").await?;
     }
@@ -144,6 +144,7 @@ pub(super) async fn keeps_what_was_edited(other: &Testbed) -> Result<()> {
     // Like an installation from Terraform, it has neither a file nor a release with an id.
     site.run("sed -i '/^  id:/d' given.yaml").await?;
     let own = concat!(
+        "--set bindings.own.approles[0]=a,bindings.own.namespaces[0]=a ",
         "--set injection.enabled=false,replicaCount=1,podLabels.mine=yes-really,image.tag=",
         env!("CARGO_PKG_VERSION")
     );
@@ -173,6 +174,9 @@ pub(super) async fn keeps_what_was_edited(other: &Testbed) -> Result<()> {
         "{installation}"
     );
     site.run("grep yes-really staging.yaml && ! grep tag: staging.yaml").await?;
+    let values: Value = serde_yaml::from_str(&site.run("cat staging.yaml").await?)?;
+    let own_binding = json!({"own": {"approles": ["a"], "namespaces": ["a"]}});
+    ensure!(values["bindings"] == own_binding, "the file does not keep the chart's default binding: {values}");
     site.says("k init staging --context testbed", "helm upgrade --install named ").await?;
     site.says("k init staging --context testbed", "--kube-context 'testbed'").await?;
 
@@ -229,7 +233,7 @@ async fn with_edited_teams() -> Result<()> {
     Ok(())
 }
 
-/// Vault has not recorded the store of each installation from the scripts of 0.9.0.
+/// Some installations from the scripts of 0.9.0 have no record of their store.
 async fn without_a_record(site: &Site) -> Result<()> {
     site.run("vault auth tune -options=kv_mount= -options=controller_namespace= -options=controller_service= staging/")
         .await?;

@@ -103,7 +103,7 @@ fn contains(all: &Value, part: &Value) -> bool {
     }
 }
 
-/// The chart brings the versions of its images. It also has a binding by default, which a release with its own bindings must not gain.
+/// The chart brings the versions of its images.
 fn without_old_values(mut values: Value) -> Value {
     let remove = |value: Option<&mut Value>, keys: &[&str]| {
         if let Some(Value::Object(fields)) = value {
@@ -119,9 +119,6 @@ fn without_old_values(mut values: Value) -> Value {
     // These may have changed without a run of Helm, so they come from Vault.
     remove(values.pointer_mut("/installation"), &["applications", "teams"]);
 
-    if let Some(Value::Object(bindings)) = values.get_mut("bindings") {
-        bindings.entry("namespaces").or_insert(Value::Null);
-    }
     if values.as_object().is_none_or(serde_json::Map::is_empty) { json!({"fullnameOverride": PRODUCT}) } else { values }
 }
 
