@@ -35,9 +35,6 @@ fn main() -> ExitCode {
     if let Err(error) = testbed::helm() {
         eprintln!("The cases of the Helm chart will fail: {error:#}");
     }
-    if let Err(error) = setup::terraform::tools() {
-        eprintln!("The cases of the Terraform modules will fail: {error:#}");
-    }
 
     testbed::enter();
     let mut runner = Runner::from_args();

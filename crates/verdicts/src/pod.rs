@@ -45,7 +45,7 @@ pub struct Pod {
     pub(crate) has_restarted: bool,
     pub(crate) unresolved: Vec<Verdict>,
     /// The faults with which the pod has started, as its init containers report them.
-    pub(crate) warnings: Vec<Verdict>,
+    pub warnings: Vec<Verdict>,
     /// The secrets of `vault-all-keys`.
     pub(crate) all_keys: Result<Vec<AllKeys>, InvalidLine>,
     pub(crate) variables: Variables,

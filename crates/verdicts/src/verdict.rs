@@ -211,7 +211,7 @@ impl Advice {
                 "Restart the pods with the current init image, and with the default terminationMessagePath for our containers."
             }
             Self::OtherRelease => {
-                "The pods have the init image of another version. Use this command in that version, or restart the pods with the current image."
+                "The pods have the init image of another version. Use this command in that version, which knows the cause and the remedy."
             }
             Self::CutList => {
                 "The sidecar's log has room for the whole list: add the annotation pod.boostport.com/vault-keep: \"true\"."

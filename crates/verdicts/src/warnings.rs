@@ -22,8 +22,8 @@ pub(crate) fn of(pod: &PodObject, init: &ContainerSpec) -> Vec<Verdict> {
             let detail = format!("the containers have restarted without an edit of {place}");
             verdicts.push(Verdict::new(State::Unresolved, detail, Advice::ResolveEdit));
         }
-        if end.message.lines().any(is_unknown_warning) {
-            let detail = "the init container has left a warning that this version does not know";
+        if let Some(line) = end.message.lines().find(|line| is_unknown_warning(line)) {
+            let detail = format!("this version does not know the init container's warning {line:?}");
             verdicts.push(Verdict::new(State::Unknown, detail, Advice::OtherRelease));
         }
     }

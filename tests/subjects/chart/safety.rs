@@ -122,6 +122,7 @@ fn unsafe_values() -> Result<()> {
         (&format!("{NO_CONTROLLER},watcher.enabled=true,watcher.namespaces=a"), "watcher.vault.mount"),
         ("injection.validation.enabled=false", "set both to true"),
         ("injection.image.tag=0.10.0", "injection.image.tag names an image"),
+        ("installation=null", "installation is missing"),
         ("injection.unresolvedReferences=warn", "unresolvedReferences"),
     ] {
         ensure_refused(&["--set", values], words)?;

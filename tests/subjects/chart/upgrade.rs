@@ -52,6 +52,13 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ensure!(installed.status.success(), "{files:?}: {}", String::from_utf8_lossy(&installed.stderr));
         let before = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
 
+        if files.is_empty() {
+            let wrong_file =
+                ["upgrade", "released", ".", NAMESPACE, "--set=watchNamespace=released,vault.addr=https://vault"];
+            let refusal = String::from_utf8(helm_in(bed, &wrong_file).await?.stderr)?;
+            ensure!(refusal.contains("would replace the controller's login"), "{refusal}");
+        }
+
         let upgraded = with(&["upgrade", "released", "."], in_chart(".")).await?;
         ensure!(upgraded.status.success(), "{files:?} {values:?}: {}", String::from_utf8_lossy(&upgraded.stderr));
 

@@ -2,8 +2,9 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use testbed::Testbed;
+use testbed::{Testbed, poll_until};
 
+use crate::helpers::LIMIT;
 use crate::helpers::clusters::file;
 use crate::helpers::pages::steps;
 use crate::helpers::shell::Shell;
@@ -23,12 +24,16 @@ pub(super) async fn each_fault(bed: &Testbed) -> Result<()> {
 
 async fn check(shell: &Shell) -> Result<()> {
     let command = steps("docs/upgrading.md", "first")?.join("\n");
-    let report: Value = serde_json::from_str(&shell.one(&format!("{command} -o json; test $? = 1")).await?)?;
-    let all = report["findings"].as_array().into_iter().flatten();
-    let own = all.filter(|finding| finding["object"]["namespace"] == NAMESPACE);
+    let findings = poll_until("the report of the pod", LIMIT, || async {
+        let report: Value = serde_json::from_str(&shell.one(&format!("{command} -o json; test $? = 1")).await?)?;
+        let findings = report["findings"].as_array().into_iter().flatten();
+        let own = findings.filter(|finding| finding["object"]["namespace"] == NAMESPACE);
 
-    let mut findings = Vec::from_iter(own.map(|one| json!([one["object"]["name"], one["severity"], one["code"]])));
-    findings.sort_by_key(Value::to_string);
+        let mut found = Vec::from_iter(own.map(|one| json!([one["object"]["name"], one["severity"], one["code"]])));
+        found.sort_by_key(Value::to_string);
+        Ok(found.iter().any(|one| one[2] == "reported").then_some(found))
+    })
+    .await?;
 
     let expected = json!([
         ["from-helm", "advice", "unread-object"],
@@ -36,15 +41,14 @@ async fn check(shell: &Shell) -> Result<()> {
         ["in-argument", "error", "unresolved-field"],
         ["needs-values", "advice", "no-pod"],
         ["needs-values", "unchecked", "no-encoding"],
+        ["warned", "error", "reported"],
         ["with-invalid-option", "error", "refused-pod"],
     ]);
     ensure!(json!(findings) == expected, "{}", json!(findings));
 
     let printed = shell.one(&format!("kubernetes-vault lint --cluster -n {NAMESPACE}; test $? = 1")).await?;
     ensure!(
-        printed.contains(&format!("--> Deployment {NAMESPACE}/with-invalid-option"))
-            && printed.contains("must be refuse or ignore")
-            && !printed.contains("CANARY"),
+        printed.contains(&format!("--> Pod {NAMESPACE}/warned, its pods")) && !printed.contains("CANARY"),
         "{printed}"
     );
 

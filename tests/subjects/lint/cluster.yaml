@@ -62,6 +62,22 @@ spec:
     spec:
       containers: [{name: app, image: busybox}]
 ---
+# Its init container leaves a warning, as ours does after a restart in place that has missed an edit.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: warned
+  namespace: before-upgrade
+  annotations: {pod.boostport.com/vault-login-container: init}
+spec:
+  terminationGracePeriodSeconds: 0
+  initContainers:
+    - name: init
+      image: busybox
+      command: [sh, -c, "echo edit-not-applied=secret/db > /dev/termination-log"]
+      env: [{name: SECRET_FILES, value: "a=secret/a#k"}]
+  containers: [{name: app, image: busybox, command: [sleep, "3600"]}]
+---
 apiVersion: v1
 kind: Pod
 metadata: {name: of-others, namespace: before-upgrade}

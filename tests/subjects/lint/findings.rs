@@ -13,7 +13,7 @@ pub(super) fn examples() -> Result<()> {
     let text = include_str!("../../fixtures/lint-findings.md");
     let directory = tempfile::tempdir()?;
     // These need a cluster, or the output of Helm. Other cases show them.
-    let mut documented = BTreeSet::from(["needs-restarts", "no-pod", "no-values", "unread-objects"]);
+    let mut documented = BTreeSet::from(["needs-restarts", "no-pod", "no-values", "reported", "unread-objects"]);
     for section in text.split("\n### ").skip(1) {
         let code = section.lines().next().context("a heading is empty")?;
         let blocks = section.split("```").skip(1).step_by(2).filter_map(|block| Some(block.split_once('\n')?.1));

@@ -1,4 +1,4 @@
-//! The usual way of a change: the watcher tells the sidecar, the controller restarts the workload, and `secrets` proves it.
+//! After a change in Vault, the watcher tells the sidecar, the controller restarts the workload, and `secrets` proves it.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

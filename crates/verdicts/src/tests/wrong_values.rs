@@ -24,7 +24,7 @@ fn warning_of_a_wrong_value_is_a_fault() {
             pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"] = json!(message);
 
             let verdict = verdict(&pod, &line(&kv(2)), present(2, 2, "k"));
-            assert_eq!((verdict.state, verdict.detail.contains("PLACE")), (expected, expected == Unresolved), "{word}");
+            assert_eq!((verdict.state, verdict.detail.contains("PLACE")), (expected, expected != Current), "{word}");
             assert_eq!(status(&pod, &[kv(2)], &answers, None).state, expected, "{word}");
         }
     }

@@ -80,8 +80,8 @@ module "values" {
 /// Inputs of the module `application` that must not become policy text.
 const INVALID: &str = r#"-var namespace=a.b -var name=Web -var 'read=["*"]' -var 'issue=["sys/policies/acl/a"]'"#;
 
-/// Gets OpenTofu and Vault's provider if they are missing, and returns their directory.
-pub(crate) fn tools() -> Result<String> {
+/// Returns the directory of OpenTofu and Vault's provider. Our scripts get them first, because the sandbox has no network.
+fn tools() -> Result<String> {
     let output = Command::new(repository().join("scripts/opentofu")).stderr(Stdio::inherit()).output()?;
     ensure!(output.status.success(), "scripts/opentofu failed, for the reason above");
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())

@@ -1,4 +1,4 @@
-//! `--cluster`: checks what would start again in a cluster, one namespace at a time.
+//! `--cluster`: checks what would start again in a cluster, one namespace at a time, and adds what its pods report.
 
 mod as_written;
 mod snapshot;
@@ -14,7 +14,7 @@ use api_clients::{USER_AGENT, kubeconfig};
 use self::snapshot::Snapshot;
 use crate::check::{Check, Options, Report};
 use crate::error::InputError;
-use crate::finding::{Finding, Location};
+use crate::finding::{Finding, Findings, Location};
 use crate::flags::Flags;
 use crate::message::{self, Severity};
 use crate::object::{Manifests, Object, ObjectName, has_bank_vaults_annotation};
@@ -48,6 +48,7 @@ pub(crate) async fn lint(flags: &Flags, namespace: Option<&str>) -> Result<Repor
         for error in &snapshot.errors {
             all.findings.add(location.clone(), message::unread_objects(error));
         }
+        add_reports(&snapshot, &mut all.findings);
     }
 
     Ok(all)
@@ -100,5 +101,13 @@ fn severity_in_cluster(finding: &Finding, flags: &Flags) -> Option<Severity> {
         // The value exists, and decides whether the next pod starts. A list of references does not depend on it.
         "no-encoding" | "wrong-encoding" if !flags.references => Some(Severity::UncheckedReference),
         _ => Some(finding.severity),
+    }
+}
+
+fn add_reports(snapshot: &Snapshot, findings: &mut Findings) {
+    for (workload, verdict) in &snapshot.reports {
+        let remedy = verdict.advice.map_or_default(verdicts::Advice::text);
+
+        findings.add(Location::in_cluster(workload.clone(), "its pods"), message::reported(&verdict.detail, remedy));
     }
 }

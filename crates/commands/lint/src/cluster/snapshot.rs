@@ -1,4 +1,4 @@
-//! The objects of one namespace that lint needs.
+//! The objects of one namespace that lint needs, and what its pods report.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use api_clients::error::Error;
 use futures::future::{join_all, try_join_all};
 use serde::Deserialize;
 use serde_json::Value;
-use verdicts::{Pod, PodObject};
+use verdicts::{Pod, PodObject, State, Verdict};
 use zeroize::Zeroizing;
 
 use super::as_written::as_written;
@@ -55,6 +55,7 @@ pub(super) struct Snapshot {
     pub(super) namespace: String,
     /// They have no name, because a line in them would mean nothing to the user.
     pub(super) inputs: Vec<Input>,
+    pub(super) reports: BTreeSet<(ObjectName, Verdict)>,
     pub(super) errors: Vec<Error>,
     with_pods: BTreeSet<ObjectName>,
     /// Of the equal pods of an operator's object, only the first is in the inputs.
@@ -149,7 +150,7 @@ impl Snapshot {
         self.with_pods.contains(workload)
     }
 
-    /// Returns the object if lint must check it. It also notes which workloads have a pod.
+    /// Returns the object if lint must check it. It also takes the report of a pod.
     pub(super) fn needed(
         &mut self,
         resource: &Resource,
@@ -160,7 +161,7 @@ impl Snapshot {
         let invalid = |_| format!("an item is not a {}", resource.kind);
         let head: Head = serde_json::from_str(text).map_err(invalid)?;
         if resource.kind == "Pod" {
-            self.add_pod(&serde_json::from_str(text).map_err(invalid)?);
+            self.add_report(&serde_json::from_str(text).map_err(invalid)?);
         }
 
         let has_ended = |one: &Condition| ["Complete", "Failed"].contains(&one.r#type.as_str()) && one.status == "True";
@@ -189,10 +190,12 @@ impl Snapshot {
         if self.bytes > INPUT_BYTES_MAX { Err(InputError::TooLarge.to_string()) } else { Ok(Some(item)) }
     }
 
-    fn add_pod(&mut self, object: &PodObject) {
-        let Some(Pod { workload, .. }) = Pod::of(object) else { return };
+    fn add_report(&mut self, object: &PodObject) {
+        let Some(Pod { workload, warnings, .. }) = Pod::of(object) else { return };
         let workload = ObjectName { kind: workload.kind, namespace: Some(workload.namespace), name: workload.name };
 
+        let faults = warnings.into_iter().filter(|verdict| verdict.state == State::Unresolved);
+        self.reports.extend(faults.map(|verdict| (workload.clone(), verdict)));
         self.with_pods.insert(workload);
     }
 }

@@ -183,6 +183,10 @@ pub(crate) fn lacks_all_keys(object: &str) -> Message {
     advice("all-keys", cause, "Copy its annotation vault-all-keys to the pod template. lint --fix does that.")
 }
 
+pub(crate) fn reported(detail: &str, remedy: &str) -> Message {
+    error("reported", format!("The pods have started with a fault that stops a new pod: {detail}."), remedy)
+}
+
 pub(crate) fn named_but_not_read(name: &str) -> Message {
     // Other text may be a value at the wrong place.
     let shown = if name.starts_with("secret/") || name.starts_with("configmap/") { name } else { "an object" };
