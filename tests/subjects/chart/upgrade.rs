@@ -30,9 +30,8 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
     let recorded = format!("tests/fixtures/released/installation/{}/values.yaml", releases::last().version);
     let of_client = format!("--values={}", repository().join(recorded).display());
     let of_client = [&of_client, "--set=watcher.namespaces=released,installation.namespace=released"];
-    let with_own_binding = [
-        of_client[0],
-        of_client[1],
+    let without_id = [
+        "--set=installation.name=kubernetes-vault,vault.addr=https://vault",
         "--set=bindings.a.approles={a},bindings.a.namespaces={a},bindings.namespaces=null",
     ];
 
@@ -40,7 +39,7 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         (&["static-token-trial"][..], &[][..]),
         (&["static-token", "team-bindings"], &[]),
         (&[], &of_client),
-        (&[], &with_own_binding),
+        (&[], &without_id),
     ] {
         let in_chart = |chart: &str| files.iter().map(|file| format!("--values={chart}/values/{file}.yaml")).collect();
         let with = async |command: &[&str], files: Vec<String>| {
@@ -52,7 +51,7 @@ async fn there_and_back(bed: &Testbed) -> Result<()> {
         ensure!(installed.status.success(), "{files:?}: {}", String::from_utf8_lossy(&installed.stderr));
         let before = objects(bed, &[KINDS, NAMESPACE, INSTANCE]).await?;
 
-        if files.is_empty() {
+        if values == without_id {
             let wrong_file =
                 ["upgrade", "released", ".", NAMESPACE, "--set=watchNamespace=released,vault.addr=https://vault"];
             let refusal = String::from_utf8(helm_in(bed, &wrong_file).await?.stderr)?;
