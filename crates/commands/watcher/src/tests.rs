@@ -337,7 +337,7 @@ fn refused_path_leaves_its_burst_and_then_backs_off() {
 #[test]
 fn summaries_of_a_namespace_have_a_limit() {
     let mut world = World::new(false);
-    let padded = |bytes: usize| [json!({"source": "kv/a", "kind": "lease", "padding": "a".repeat(bytes)})];
+    let padded = |bytes: usize| [json!({"source": "kv/a", "kind": "lease", "keys": ["a".repeat(bytes)]})];
     world.add("large", true, &[kv("kv/a", 1)]);
     world.set_log("large", &padded(300_000));
 
