@@ -168,12 +168,10 @@ impl<'a> Release<'a> {
         remove_policies(self.bed, &format!("--selector=app.kubernetes.io/instance={}", self.name)).await?;
 
         // The API server notices that within a second.
-        poll_until("the removal of the policies", LIMIT, || async {
-            Ok(match dry_run(self.bed, &self.namespace, &pod(&[], json!({}))).await? {
-                Ok(stored) => stored["spec"]["initContainers"].is_null(),
-                Err(message) => !message.contains(&format!("ValidatingAdmissionPolicy '{}-", self.name)),
-            }
-            .then_some(()))
+        poll_until("the removal of the mutating policy", LIMIT, || async {
+            let admitted = dry_run(self.bed, &self.namespace, &pod(&[], json!({}))).await?;
+            let is_injected = admitted.is_ok_and(|stored| !stored["spec"]["initContainers"].is_null());
+            Ok((!is_injected).then_some(()))
         })
         .await
     }
