@@ -5,6 +5,7 @@
 # Each must arrive byte for byte. variables.yaml has a variable of the same name.
 declare -A VALUES=(
     [PASSWORD]=first
+    [EMPTY]=
     [LINES]=$'one\n\n  # two \nPASSWORD=three\n'
     [DOLLARS]='$(PASSWORD) $$ ${PASSWORD} `id`'
     [QUOTES]=$' "a" \\n \\\\ \\" #\t\\'
@@ -23,7 +24,7 @@ inside() {
 # has_variable CONTAINER NAME VALUE
 has_variable() {
     # The period keeps a final line break.
-    [[ $(inside "$1" "printf %s. \"\$$2\"") == "$3." ]] || give_up "the variable $2 of the container $1 differs from its secret"
+    [[ $(inside "$1" "printf %s. \"\${$2-unset}\"") == "$3." ]] || give_up "the variable $2 of the container $1 differs from its secret"
 }
 
 start_pods() {
@@ -43,12 +44,14 @@ check_variables() {
     await true kubectl -n shop get pod values -o jsonpath='{.status.containerStatuses[1].ready}'
     for name in "${!VALUES[@]}"; do has_variable app "$name" "${VALUES[$name]}"; done
     has_variable app URL postgres://app:first@db
+    has_variable app ABSENT unset
+    has_variable app TEXT '<>'
     [[ $(inside app 'cat /vault/secrets/password /vault/secrets/directory/key') == firstvalue ]] ||
         give_up "another user than the init container's cannot read the files"
 
     # Not even root in the other container finds these variables, or the token.
     has_variable other PASSWORD other
-    has_variable other QUOTES ''
+    has_variable other QUOTES unset
     [[ $(inside other 'find / -path /proc -prune -o -path /sys -prune -o \( -name "*.env" -o -name vault-token \) -print') == '' ]] ||
         give_up "a container can read the files of variables, or the token"
 

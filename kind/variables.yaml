@@ -22,6 +22,9 @@ spec:
       env:
         - {name: PASSWORD, value: "vault:secret/shop/values#PASSWORD"}
         - {name: URL, value: "postgres://app:$(PASSWORD)@db"}
+        - {name: EMPTY, value: "vault:secret/shop/values#EMPTY"}
+        - {name: ABSENT, value: "vault:secret/shop/values#ABSENT optional"}
+        - {name: TEXT, value: "<${vault:secret/shop/values#EMPTY}${vault:secret/shop/values#ABSENT optional}>"}
         - {name: LINES, value: "vault:secret/shop/values#LINES"}
         - {name: DOLLARS, value: "vault:secret/shop/values#DOLLARS"}
         - {name: QUOTES, value: "vault:secret/shop/values#QUOTES"}

@@ -83,7 +83,7 @@ pub enum Command {
         #[arg(value_name = "OPTION", trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Print a Secret with a reference for each key of a secret in Vault, and the lines with which a pod reads it.
+    /// Give a pod an environment variable for each key of a secret in Vault.
     ///
     /// Reads the names of the keys, and no value. Needs no cluster.
     EnvFrom(Box<secrets::env_from::Flags>),

@@ -35,7 +35,7 @@ const TERMINATION_BYTES_MAX: usize = 4096;
 const ERRORS_BYTES_MAX: usize = TERMINATION_BYTES_MAX - 512;
 
 /// Kubernetes replaces no pod of a StatefulSet that has never been ready, so a corrected template would have no effect.
-pub(crate) const STATEFUL_SET_ADVICE: &str = "After a change of a StatefulSet, also delete this pod.";
+const STATEFUL_SET_ADVICE: &str = "After a change of the StatefulSet, also delete this pod.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
@@ -177,7 +177,9 @@ impl ExitError {
     /// Writes the last log line and the termination message.
     pub(crate) fn report(&self) {
         let mut what = self.what.clone();
-        if matches!(self.cause, Cause::Reference | Cause::Secret | Cause::Login) {
+        let is_in_template =
+            matches!(self.cause, Cause::Configuration | Cause::Reference | Cause::Secret | Cause::Login);
+        if is_in_template && variables::get("IN_STATEFUL_SET").is_some() {
             what = format!("{what} {STATEFUL_SET_ADVICE}");
         }
 

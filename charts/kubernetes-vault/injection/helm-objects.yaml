@@ -1,5 +1,5 @@
-# The spec of the ValidatingAdmissionPolicy that refuses a Secret or ConfigMap from Helm with its first reference, unless it
-# is marked: docs/helm-charts.md. A workload does not show that it reads a reference from there, and so needs our label.
+# The spec of the ValidatingAdmissionPolicy that refuses a Secret or ConfigMap from Helm with a reference, unless it is marked
+# or has never been: docs/helm-charts.md. A workload does not show that it reads a reference from there, and so needs our label.
 #
 # The chart and the command put the setting `watched` in front of the variables. It sees the objects of others, so its own
 # failure blocks nothing. It uses only the CEL of Kubernetes 1.30.
@@ -53,17 +53,28 @@ variables:
   # `$${`.
   - name: isEscaped
     expression: "'^(..[AEIMQUYcgkosw048]kJHt2|JCR7|.[CSiy]Qke3)'"
-  # The new object has a reference, and the old one has none. A search without a pattern comes first, because it is faster.
-  - name: bringsReference
+  - name: isSecret
+    expression: request.kind.kind == 'Secret'
+  - name: objects
+    expression: "[dyn(object)] + (oldObject == null ? [] : [dyn(oldObject)])"
+  # For each of them, its keys with a reference. A search without a pattern comes first, because it is faster.
+  - name: keys
     expression: |-
-      [0, 1].all(i, [[dyn(object), dyn(oldObject)][i]].exists(one, one != null && one.?data.orValue({}).exists(key,
-        [one.data[key]].exists(value, request.kind.kind == 'Secret'
+      variables.objects.map(one, one.?data.orValue({}).filter(key,
+        [one.data[key]].exists(value, variables.isSecret
           ? (value.contains('dmF1bHQ6') || value.contains('2YXVsdDp') || value.contains('e3ZhdWx0O')) &&
               value.findAll(variables.surroundings).exists(text, text.findAll(variables.upToKey).exists(start,
                 start.matches(variables.endsWithHash) && start.matches(variables.hasSlash) && !start.matches(variables.isEscaped)))
-          : value.contains('vault:') && value.matches(r'(^|(^|[^$])\$\{)vault:[A-Za-z_~][^\s#}]*/[^\s#}]*#')))) == (i == 0))
+          : value.contains('vault:') && value.matches(r'(^|(^|[^$])\$\{)vault:[A-Za-z_~][^\s#}]*/[^\s#}]*#'))))
+  # An upgrade without the post-renderer removes the mark, and would leave the references to pods without our label.
+  - name: losesMark
+    expression: |-
+      size(variables.objects) > 1 &&
+        variables.objects[1].metadata.?annotations[?'pod.boostport.com/vault-references'].orValue('') == 'allowed'
 validations:
-  - expression: variables.isExempt || !variables.bringsReference
+  - expression: |-
+      variables.isExempt || size(variables.keys[0]) == 0 ||
+        size(variables.keys) > 1 && size(variables.keys[1]) > 0 && !variables.losesMark
     messageExpression: |-
       request.kind.kind + ' ' + request.name + ' has a vault: reference, which becomes the password of a pod without our label. ' +
       'Repeat the Helm command with --post-renderer kubernetes-vault and its flags, or print the patches of lint again. If each ' +

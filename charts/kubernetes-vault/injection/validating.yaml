@@ -38,6 +38,15 @@ variables:
       variables.annotations.filter(key, key.contains('boostport') &&
         !(key.replace('pod.boostport.com/', '', 1) in variables.options) &&
         !(key in ['pod.boostport.com/vault-escaped', 'pod.boostport.com/vault-references']))
+  # The chart's policies/templates.yaml refuses a workload for these two as well.
+  - name: labelError
+    expression: |-
+      !['approle', 'role'].all(name, 'pod.boostport.com/vault-' + name in object.metadata.labels) ? '' :
+        'A pod has one login, but this one has the labels vault-approle and vault-role: remove one'
+  - name: annotationError
+    expression: |-
+      size(variables.unknownAnnotations) == 0 ? '' : 'The annotation ' + string(variables.unknownAnnotations[0]) +
+        ' is unknown: after pod.boostport.com/, write one of ' + variables.options.join(', ')
   - name: misplacedLabels
     expression: |-
       object.metadata.labels.filter(key,
@@ -56,7 +65,7 @@ variables:
             e.value.matches(r'^[^:]*:([^:][^/]*)?/') && !e.value.matches(r'^[^:]*:([0-9]+[/,?]|//)')
           ) && (
             !e.value.matches(r'^[^:]*:\s') ||
-            e.value.matches(r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*)(\s+(en|de)code=\S*)*\s*$')
+            e.value.matches(r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*((\s+(en|de)code=\S*)*\s+optional)?)(\s+(en|de)code=\S*)*\s*$')
           ) && !(c.name + '/' + e.name in variables.escaped))
       ).map(e, 'The variable ' + e.name + ' of the container ' + c.name)).filter(found, size(found) > 0)
   # Without their effect, a reference in a Secret or ConfigMap would become a password.
@@ -68,9 +77,8 @@ variables:
       ).map(pair, pair[0])
 # The API server reports the first that fails.
 validations:
-  - expression: "!['approle', 'role'].all(name, 'pod.boostport.com/vault-' + name in object.metadata.labels)"
-    message: >-
-      A pod has one login, but this one has the labels vault-approle and vault-role: remove one. See docs/annotations.md
+  - expression: variables.labelError == ''
+    messageExpression: variables.labelError + '. See docs/annotations.md'
   - expression: "!('pod.boostport.com/vault-error' in variables.annotations)"
     messageExpression: |-
       string(variables.annotations[?'pod.boostport.com/vault-error'].orValue('')) + '. See docs/annotations.md'
@@ -79,10 +87,8 @@ validations:
       'kubernetes-vault did not add its init container, or will not serve this pod: this installation does not serve ' +
       'the namespace ' + request.namespace + '. Add it to watchNamespace, or enable injection in the installation ' +
       'that serves it. See docs/annotations.md'
-  - expression: "!variables.watched || size(variables.unknownAnnotations) == 0"
-    messageExpression: |-
-      'The annotation ' + string(variables.unknownAnnotations[?0].orValue('')) + ' is unknown: after ' +
-      'pod.boostport.com/, write one of ' + variables.options.join(', ') + '. See docs/annotations.md'
+  - expression: "!variables.watched || variables.annotationError == ''"
+    messageExpression: variables.annotationError + '. See docs/annotations.md'
   - expression: "!variables.watched || size(variables.misplacedLabels) == 0"
     messageExpression: |-
       'The label ' + string(variables.misplacedLabels[?0].orValue('')) + ' is unknown: only ' + variables.label +

@@ -2,7 +2,7 @@
 # docs/annotations.md.
 #
 # The chart and the command put their settings in front of the variables: ignoresReferences, loginsOfOthers, loginsOff,
-# refuses, restartsFor and watched. With `refuses` false, it is the chart's policy that warns of all other faults: those that
+# refuses, restartsFor, store and watched. With `refuses` false, it is the chart's policy that warns of all other faults: those that
 # a workload had before, and those of pods and of objects with an owner. A refusal there would stop a replacement pod.
 #
 # It sees the workloads of others, so its own failure blocks nothing. It uses only the CEL of Kubernetes 1.30. It has no
@@ -72,7 +72,7 @@ variables:
     expression: |-
       variables.indexes.map(i, variables.containers[i].exists(c,
         has(c.env) && c.env.filter(e, e.?value.orValue('').contains('vault:')).exists(e,
-          e.value.matches(r'^vault:[0-9]*[A-Za-z_~][^\s#:]*/[^\s#]+#\S+(\s+(en|de)code=\w+)*\s*$') ||
+          e.value.matches(r'^vault:[0-9]*[A-Za-z_~][^\s#:]*/[^\s#]+#\S+(\s+(optional|(en|de)code=\w+))*\s*$') ||
           e.value.matches(r'(^|[^$])(\$\$)*\$\{vault:[0-9]*[A-Za-z_~][^\s#:]*/[^\s#}]+#') &&
             !(request.kind.kind == 'Job' && e.value.matches(r'(^|\s)[^\s=$-][^\s=$]*(\s|$)'))
         ) && c.name != variables.markers[i] && !('keep' in c.?args.orValue([]) + c.?command.orValue([]))))
@@ -243,7 +243,8 @@ variables:
             .findAll(r'(?m)^\s*[^\s#].*').join('\n')) +
           (variables.annotations[i][?'pod.boostport.com/vault-literal-env'].orValue('') == 'true' ? [] :
             variables.containers[i].map(c, c.?env.orValue([]).map(e, e.?value.orValue('')).join('\n').findAll(r'vault:[\w~]\S*#').join('\n')))
-        ).exists(text, text.findAll(r'[\w.~/-]+/(creds|sts)/[\w.-]+([\s#?"\x27]|$)').exists(path, !path.matches('^(~|secret|kv)/|/data/')))
+        ).exists(text, text.findAll(r'[\w.~/-]+/(creds|sts)/[\w.-]+([\s#?"\x27]|$)').exists(path,
+          !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))
         ? 'reads credentials with a lease, which nothing would renew. Give the pod template the annotation ' +
           'pod.boostport.com/vault-on-change: restart. If they need no renewal, give it pod.boostport.com/vault-keep: "false"'
         : '')

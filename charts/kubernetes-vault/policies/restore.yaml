@@ -22,8 +22,8 @@ mutations:
       expression: |-
         !variables.watched ? [] :
         variables.emptied.map(e, JSONPatch{op: 'add', path: e.path + '/valueFrom/fileKeyRef', value: {
-          'volumeName': dyn('vault-env'), 'path': dyn(e.key == 'VAULT_NEEDS_KUBELET_1_35' ? 'kubelet' : e.container + '.env'),
-          'key': dyn(e.key), 'optional': dyn(e.key != e.name)
+          'volumeName': dyn('vault-env'), 'path': dyn(e.checkNumber == -1 ? 'kubelet' : e.container + '.env'),
+          'key': dyn(e.checkNumber in [0, 2] ? 'VAULT_NO_EMPTY_VALUE' : e.key), 'optional': dyn(!(e.checkNumber in [-1, 1]))
         }}) +
         object.spec.initContainers.transformList(i, c, variables.restartsInPlace && c.name == 'vault-keep',
           JSONPatch{op: 'add', path: '/spec/initContainers/' + string(i) + '/restartPolicyRules', value: [
@@ -46,18 +46,21 @@ variables:
         has(e.valueFrom) && size(dyn(e.valueFrom)) == 0, string(i) + ' ' + string(j)).join(',')
       ).join(',').findAll('[^,]+').map(pair, pair.split(' ').map(number, int(number)))
   # A second definition follows a key of a Secret or ConfigMap. Its number comes from POD_OBJECTS, and not from its
-  # position, because a webhook may have added variables.
+  # position, because a webhook may have added variables. `checkNumber` counts the three definitions of the check of the kubelet
+  # from 0. It is -1 if the container has only one, and 3 for all other variables.
   - name: emptied
     expression: |-
       variables.positions.map(at, [variables.containers[at[0]]].map(c, {
-        'container': string(c.name),
-        'name': string(c.env[at[1]].name),
-        'path': (at[0] < size(object.spec.initContainers)
+        'container': dyn(c.name),
+        'checkNumber': dyn(c.env[at[1]].name != 'VAULT_NEEDS_KUBELET_1_35' ? 3 :
+          [c.env.transformList(j, e, e.name == 'VAULT_NEEDS_KUBELET_1_35', j)].map(all, size(all) == 1 ? -1 : all.indexOf(at[1]))[0]),
+        'path': dyn((at[0] < size(object.spec.initContainers)
           ? '/spec/initContainers/' + string(at[0])
-          : '/spec/containers/' + string(at[0] - size(object.spec.initContainers))) + '/env/' + string(at[1]),
-        'key': at[1] == 0 || c.env[at[1] - 1].name != c.env[at[1]].name ? string(c.env[at[1]].name) :
+          : '/spec/containers/' + string(at[0] - size(object.spec.initContainers))) + '/env/' + string(at[1])),
+        'key': dyn(at[1] == 0 || c.env[at[1] - 1].name != c.env[at[1]].name ||
+            size(dyn(c.env[at[1] - 1]).?valueFrom.orValue({})) == 0 ? string(c.env[at[1]].name) :
           [c.env[at[1] - 1].valueFrom].map(from, [from.?secretKeyRef.or(from.?configMapKeyRef).value()].map(ref,
             'VAULT_KEY_' + variables.sections[c.name].filter(words, size(words) == 5 && words[2] == 'key' &&
               words[0] == (has(from.secretKeyRef) ? 'secret/' : 'configmap/') + ref.name && words[4] == ref.key)[0][3]
-          )[0])[0]
+          )[0])[0])
       })[0])

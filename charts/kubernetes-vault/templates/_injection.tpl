@@ -50,8 +50,33 @@ v1
 {{- end -}}
 {{- end }}
 
+{{/* Copies variables into another policy, as a JSON list: those in `names`, and all that they need. From `root`, `files`,
+`names`, `prefix`, `replaced` with other expressions by their names, and `object`, which takes the place of that word. */}}
+{{- define "kubernetes-vault.copiedVariables" -}}
+{{- $text := "" -}}
+{{- range .files }}{{ $text = print $text ($.root.Files.Get .) }}{{ end -}}
+{{- $all := (fromYaml $text).variables -}}
+{{- $own := list -}}
+{{- range $all }}{{ $own = append $own .name }}{{ end -}}
+{{- $pattern := printf `variables\.(%s)\b` (join "|" $own) -}}
+
+{{- $needed := dict -}}
+{{- range .names }}{{ $_ := set $needed (print "variables." .) true }}{{ end -}}
+{{- $copies := list -}}
+{{- range reverse $all -}}
+{{- if hasKey $needed (print "variables." .name) -}}
+{{- $expression := get ($.replaced | default dict) .name | default .expression -}}
+{{- range regexFindAll $pattern $expression -1 }}{{ $_ := set $needed . true }}{{ end -}}
+{{- $expression = regexReplaceAll $pattern $expression (print "variables." ($.prefix | default "") "${1}") -}}
+{{- $expression = regexReplaceAll `(^|[^\w.'])object\.` $expression (print "${1}" ($.object | default "object") ".") -}}
+{{- $copies = prepend $copies (dict "name" (print ($.prefix | default "") .name) "expression" $expression) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $copies -}}
+{{- end }}
+
 {{/* A policy and its binding. From `root`, `kind`, `version`, `name`, `files`, `settings`, `overrides`, `binding`,
-`moreBindings` by the ends of their names, and `annotations`. The files together are the spec, and `overrides` replaces keys
+`moreBindings` by the ends of their names, `annotations`, and `copies` for the template above. The files together are the spec, and `overrides` replaces keys
 of it. */}}
 {{- define "kubernetes-vault.policy" -}}
 {{- $apiVersion := printf "admissionregistration.k8s.io/%s" .version -}}
@@ -64,6 +89,9 @@ of it. */}}
 {{- $variables := list -}}
 {{- range $key, $expression := $expressions -}}
 {{- $variables = append $variables (dict "name" $key "expression" $expression) -}}
+{{- end -}}
+{{- range .copies -}}
+{{- $variables = concat $variables (include "kubernetes-vault.copiedVariables" (set . "root" $.root) | fromJsonArray) -}}
 {{- end -}}
 {{- $text := "" -}}
 {{- range .files }}{{ $text = print $text ($.root.Files.Get .) }}{{ end -}}
@@ -92,7 +120,8 @@ spec:
 kubernetes-vault://{{ .Release.Namespace }}/{{ .Values.fullnameOverride }}
 {{- end }}
 
-{{/* The mutating policy of a label. From `root`, `name`, `login` (a file), `overrides` and more `settings`. */}}
+{{/* The mutating policy of a label. From `root`, `name`, `login` (a file), `overrides`, more `settings`, and `templates` with
+the `name`, `label` and `marker` of the policy that applies the same rules to workloads. */}}
 {{- define "kubernetes-vault.mutatingPolicy" -}}
 {{- $values := .root.Values.injection -}}
 {{- $settings := dict
@@ -127,6 +156,25 @@ kubernetes-vault://{{ .Release.Namespace }}/{{ .Values.fullnameOverride }}
   "overrides" .overrides
   "binding" dict
   "settings" $settings) -}}
+
+{{- with .templates -}}
+{{- $copies := list (dict "files" (list "injection/workloads.yaml") "names" (list "subject" "labels" "containers" "isUsersOwn")) -}}
+{{- range $index, $prefix := list "new_" "old_" -}}
+{{- $template := printf "variables.templates[%d]" $index -}}
+{{- $copies = append $copies (dict "files" $files "names" (list "error") "prefix" (print $prefix "pod_") "object" $template) -}}
+{{- $names := list "labelError" "annotationError" "hasInitContainer" -}}
+{{- $copies = append $copies (dict "files" (list "injection/validating.yaml") "names" $names "prefix" $prefix "object" $template) -}}
+{{- end -}}
+{{- include "kubernetes-vault.policy" (dict
+  "root" $.root
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" .name
+  "files" (list "policies/templates.yaml")
+  "copies" $copies
+  "binding" (dict "validationActions" (list "Deny"))
+  "settings" (merge (dict "label" .label "marker" .marker "refuses" true) (pick $settings "calls" "env" "unresolvedReferences"))) -}}
+{{- end -}}
 {{- end }}
 
 {{/* Fails if the cluster cannot have a validating policy. From the root, and the value that asks for one. */}}

@@ -5,6 +5,7 @@
   "root" .
   "name" "injection"
   "login" "injection/mutating/0-login.yaml"
+  "templates" (and (include "kubernetes-vault.validates" .) (dict "name" "templates" "label" "vault-approle" "marker" "vault-init-container"))
   "settings" (dict
     "calls" (.Values.calls.enabled | default false)
     "env" ($values.env | default list)

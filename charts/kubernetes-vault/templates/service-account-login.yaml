@@ -36,6 +36,7 @@
   "name" "role-injection"
   "login" "policies/service-account-login.yaml"
   "overrides" $match.mutating
+  "templates" (dict "name" "role-templates" "label" "vault-role" "marker" "vault-login-container")
   "settings" (dict
     "calls" (and .Values.controller.enabled .Values.calls.enabled $values.rolesHaveAudience | default false)
     "env" $env

@@ -11,6 +11,7 @@
   "ignoresReferences" $ignores
   "loginsOff" $off
   "loginsOfOthers" (.Values.injection.loginsOfOthers | default list)
+  "store" ((.Values.installation).store | default "" | trimSuffix "/")
   "restartsFor" (compact (list (and $restarts "vault-approle") (and $restarts $login.rolesHaveAudience "vault-role"))) -}}
 
 {{- include "kubernetes-vault.workloadPolicy" (dict
@@ -51,5 +52,20 @@
   "files" (list "injection/helm-objects.yaml")
   "binding" (dict "validationActions" (list "Deny"))
   "settings" dict) -}}
+
+{{- $marked := dict "matchLabels" (dict "pod.boostport.com/vault-references" "allowed") -}}
+{{- include "kubernetes-vault.policy" (dict
+  "root" .
+  "kind" "ValidatingAdmissionPolicy"
+  "version" "v1"
+  "name" "secret-readers"
+  "files" (list "policies/secret-readers.yaml")
+  "copies" (list
+    (dict "files" (list "injection/workloads.yaml")
+      "names" (list "subject" "containers" "isOurs" "isUsersOwn" "isOnPurpose" "isOfBankVaults"))
+    (dict "files" (list "injection/helm-objects.yaml") "names" (list "keys") "prefix" "secret_"
+      "replaced" (dict "isSecret" "true" "objects" "[dyn(params)]")))
+  "binding" (dict "validationActions" (list "Deny") "paramRef" (dict "selector" $marked "parameterNotFoundAction" "Allow"))
+  "settings" (dict "refuses" true)) -}}
 {{- end -}}
 {{- end }}

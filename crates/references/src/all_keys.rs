@@ -4,10 +4,15 @@
 
 use std::fmt;
 
+use crate::line::REFERENCES_MAX;
+use crate::variable::is_valid_name;
 use crate::{Source, encode};
 
 /// The annotation's name without its prefix.
 pub const NAME: &str = "all-keys";
+
+/// Kubernetes allows no longer key in a Secret.
+const KEY_BYTES_MAX: usize = 253;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AllKeys {
@@ -19,6 +24,33 @@ pub struct AllKeys {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a line of vault-all-keys is invalid. Write PATH, and except=KEY for each key that the pod leaves out")]
 pub struct InvalidLine;
+
+/// Why some keys of a secret get no variable.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KeysError {
+    #[error("the pod would have {0} references, and takes {REFERENCES_MAX}. Use a file with format=export.")]
+    TooMany(usize),
+    #[error(
+        "these keys cannot be the names of variables: {0:?}. A name starts with a letter or _, and continues with \
+         letters, digits, _, . or -. Rename each, or leave it out with --except KEY."
+    )]
+    Names(Vec<String>),
+    #[error("the secret has no key for a variable. Check the path.")]
+    None,
+}
+
+/// Fails unless each key can be a variable of the same name. `references` counts all of the pod, with these.
+pub fn check_keys(keys: &[&str], references: usize) -> Result<(), KeysError> {
+    match references {
+        0 => return Err(KeysError::None),
+        1..=REFERENCES_MAX => {}
+        _ => return Err(KeysError::TooMany(references)),
+    }
+
+    let invalid = keys.iter().filter(|key| !is_valid_name(key) || key.len() > KEY_BYTES_MAX);
+    let invalid = Vec::from_iter(invalid.map(|key| (*key).to_owned()));
+    if invalid.is_empty() { Ok(()) } else { Err(KeysError::Names(invalid)) }
+}
 
 pub fn parse(text: &str) -> Result<Vec<AllKeys>, InvalidLine> {
     text.lines().filter(|line| !line.trim().is_empty()).map(parse_line).collect()
@@ -38,6 +70,18 @@ fn parse_line(line: &str) -> Result<AllKeys, InvalidLine> {
 impl AllKeys {
     pub fn new(source: Source, except: &[String]) -> Self {
         Self { source, except: except.iter().map(|key| encode(key).to_string()).collect() }
+    }
+
+    /// Also leaves out the keys that `other` leaves out.
+    pub fn merge(&mut self, other: &Self) {
+        self.except.extend(other.except.iter().cloned());
+        self.except.sort();
+        self.except.dedup();
+    }
+
+    /// Returns the line of `vault-secret-env` for a key.
+    pub fn line(&self, key: &str) -> String {
+        format!("{key}={}#{}", self.source, encode(key))
     }
 
     pub fn wants(&self, key: &str) -> bool {

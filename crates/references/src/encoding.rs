@@ -8,7 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use zeroize::Zeroizing;
 
-use crate::text::{Position, Quotes};
+use crate::quotes::Quotes;
+use crate::text::Position;
 
 /// Leaves only the characters that mean the same in each part of a URL.
 const URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

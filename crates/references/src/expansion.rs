@@ -1,5 +1,7 @@
 //! The places of `$(NAME)` in a variable or an argument. The kubelet puts the value of that variable there.
 
+use std::collections::BTreeSet;
+
 use crate::encoding::Encoding;
 use crate::place::{Holder, Outline, Place};
 
@@ -8,6 +10,8 @@ const DEPTH_MAX: usize = 4;
 
 /// Linux starts no program with a longer variable or argument, so no more of a text is read.
 const TEXT_BYTES_MAX: usize = 128 << 10;
+
+const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 
 /// What an argument after `sh -c` is.
 pub const SCRIPT: Holder<'static> = Holder::File { path: "script.sh", key: "" };
@@ -79,19 +83,56 @@ impl<'a> Expanded<'a> {
     }
 }
 
-/// Whether the word with this index of a container's `command` and `args` follows `sh -c`.
-pub fn is_script(words: &[&str], index: usize) -> bool {
-    let is_shell = |word: &&str| matches!(word.rsplit('/').next(), Some("sh" | "ash" | "bash" | "dash"));
-    let is_flag = |word: &&str| word.starts_with('-') && word.ends_with('c');
-
-    words[..index].last().is_some_and(is_flag) && words[..index].iter().any(is_shell)
+fn program(word: &str) -> &str {
+    word.rsplit('/').next().unwrap_or_default()
 }
 
-/// For a variable whose value would change a text. `what` names its `$(NAME)` there.
-pub fn remedy(what: &str) -> String {
+/// Returns the index of each word of a container's `command` and `args` that a shell runs as its script.
+pub fn scripts(words: &[&str]) -> BTreeSet<usize> {
+    let mut found = BTreeSet::new();
+    let mut rest = words.iter().copied().enumerate().peekable();
+
+    while rest.any(|(_, word)| SHELLS.contains(&program(word))) {
+        let mut has_script = false;
+        while let Some((_, option)) = rest.next_if(|(_, word)| word.starts_with(['-', '+'])) {
+            let arguments = match option {
+                "-" | "--" => break,
+                "--rcfile" | "--init-file" => 1,
+                _ if option.starts_with("--") => 0,
+                _ => {
+                    has_script |= option.contains('c');
+                    option.matches(['o', 'O']).count()
+                }
+            };
+            rest.by_ref().take(arguments).for_each(drop);
+        }
+
+        found.extend(rest.peek().filter(|_| has_script).map(|(index, _)| *index));
+    }
+
+    // These take their options after the user's name too, and pass the word after `-c` to a shell.
+    let after_su = words.iter().enumerate().skip_while(|(_, word)| !["su", "runuser"].contains(&program(word)));
+    let mut options =
+        after_su.filter(|(_, word)| word.starts_with('-') && (word.ends_with('c') || **word == "--command"));
+    found.extend(options.next().map(|(index, _)| index + 1));
+
+    found
+}
+
+/// For a variable whose value would change a text. `what` names its `$(NAME)` there, and `reference` is its `PATH#KEY`.
+pub fn remedy(what: &str, reference: &str) -> String {
     format!(
-        "In place of {what}, write \"$NAME\" for a shell, ${{vault:PATH#KEY}} in a variable, or a variable whose \
-         reference has encode=url or json. If the application reads the bytes as they are, add encode=none to the reference"
+        "In place of {what}, write \"$NAME\" for a shell, or ${{vault:{reference}}} in a variable. For a URL in an \
+         argument, use a further variable with vault:{reference} encode=url. If the application reads the bytes as they \
+         are, add encode=none to the reference"
+    )
+}
+
+/// Says why `$(NAME)` of an optional variable is refused, and what to write.
+pub fn optional_refusal(what: &str) -> String {
+    format!(
+        "The variable is optional, and without it the kubelet would leave {what} as text. Write \"$NAME\" for a shell, \
+         or give the variable the value ${{vault:PATH#KEY optional}}, which is empty without the key"
     )
 }
 
@@ -113,6 +154,26 @@ mod tests {
     #[test]
     fn escaped_name_has_no_place() {
         assert_eq!(in_urls("$$(A) $ $(B)://u:$(C)@h $(D"), [("B", false, true), ("C", true, true)]);
+    }
+
+    #[test]
+    fn script_is_the_first_operand_after_c() {
+        for (command, expected) in [
+            ("sh -c S", &[2][..]),
+            ("/bin/bash -ce S", &[2]),
+            ("bash -cx -- S", &[3]),
+            ("bash -c -e S", &[3]),
+            ("tini -- bash --norc -euo pipefail -c S a", &[7]),
+            ("bash -ceo pipefail S", &[3]),
+            ("sh -c S _ -c a", &[2]),
+            ("sh -c S _ zsh -lc S", &[2, 6]),
+            ("su -s /bin/sh app -c S", &[5]),
+            ("sh run.sh -c a", &[]),
+            ("bash --rcfile -c a", &[]),
+            ("nginx -c a", &[]),
+        ] {
+            assert_eq!(Vec::from_iter(scripts(&Vec::from_iter(command.split(' ')))), expected, "{command}");
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ pub mod certificate;
 pub mod description;
 pub mod encoding;
 pub mod entries;
+pub mod env_file;
 pub mod expansion;
 #[cfg(test)]
 mod fuzz;
@@ -15,6 +16,7 @@ pub mod line;
 pub mod mount;
 pub mod place;
 pub mod pod;
+mod quotes;
 mod reference;
 pub mod summary;
 #[cfg(test)]

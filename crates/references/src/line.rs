@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::certificate::{CERTIFICATE, PRIVATE_KEY};
 use crate::encoding::Encoding;
+use crate::place::dotenv;
 use crate::reference::{self, Reference, ReferenceError, Source, Variables};
 use crate::variable::is_valid_name;
 
@@ -34,6 +35,8 @@ pub struct Line {
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Options {
+    /// The pod also starts if Vault has no such secret or key.
+    pub is_optional: bool,
     pub is_base64: bool,
     /// Applied after the decoding.
     pub encoding: Option<Encoding>,
@@ -47,7 +50,7 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     Json,
-    /// Assignments for a POSIX shell.
+    /// Assignments for a POSIX shell, and for dotenv as far as it can read them.
     Env,
     /// The same with `export`, for a shell that starts a program.
     Export,
@@ -101,8 +104,8 @@ pub enum LineError {
     VariableName,
     #[error(
         "an option is unknown or repeated. Write each reference on its own line, and a space in it as %20. Files take \
-         format=, decode=base64, encode= and mode=0440; variables take decode=base64 and encode=, as references in a \
-         text do"
+         optional, format=, decode=base64, encode= and mode=0440; variables take optional, decode=base64 and encode=, \
+         as references in a text do"
     )]
     Option,
     #[error(
@@ -122,7 +125,10 @@ pub enum LineError {
     ValueWithoutKey,
     #[error("a directory gets all keys. Remove #KEY, or the / after the name")]
     DirectoryWithKey,
-    #[error("format= writes the whole secret into one file. Use it without NAME/, #KEY, decode and encode")]
+    #[error(
+        "format= writes the whole secret into one file. Use it without NAME/, #KEY, decode and encode. Only format=env \
+         takes encode=shell or encode=dotenv"
+    )]
     WholeSecret,
     #[error("format=tls writes three files into a directory. Write NAME/=, and use it without #KEY, decode and encode")]
     TlsDirectory,
@@ -169,7 +175,7 @@ impl Line {
             (Target::Variable { .. } | Target::Part { is_in_file: true, .. }, _) if options.is_truststore => {
                 return Err(LineError::TruststoreAsText);
             }
-            (Target::File(_), None) if options.format.is_some() && !converts => {}
+            (Target::File(_), None) if options.format.is_some() && !converts || options.names_reader() => {}
             _ if options.format.is_some() => return Err(LineError::WholeSecret),
             (Target::File(_), None) => return Err(LineError::NoKey),
             (Target::Variable { .. } | Target::Part { .. }, None) => return Err(LineError::ValueWithoutKey),
@@ -180,8 +186,8 @@ impl Line {
         Ok(Self { target, source, key, options })
     }
 
-    /// The pod starts only if the secret has these keys.
-    pub fn needed_keys(&self) -> Vec<&str> {
+    /// Returns the keys that it reads by name.
+    pub fn keys(&self) -> Vec<&str> {
         if self.options.takes_certificate() {
             vec![CERTIFICATE, PRIVATE_KEY]
         } else {
@@ -194,7 +200,9 @@ impl Options {
     fn parse<'a>(words: impl Iterator<Item = &'a str>, target: &Target) -> Result<Self, LineError> {
         let mut options = Self::default();
         for word in words {
-            match word.to_ascii_lowercase().split_once('=') {
+            let word = word.to_ascii_lowercase();
+            match word.split_once('=') {
+                None if word == "optional" && !options.is_optional => options.is_optional = true,
                 Some(("decode", "base64")) if !options.is_base64 => options.is_base64 = true,
                 Some(("encode", "pkcs12")) if !options.encodes() => options.is_truststore = true,
                 Some(("encode", name)) if !options.encodes() => {
@@ -218,6 +226,20 @@ impl Options {
 
     fn encodes(&self) -> bool {
         self.encoding.is_some() || self.is_truststore
+    }
+
+    /// After `format=env`, an encoding says which program reads the file.
+    fn names_reader(&self) -> bool {
+        let is_reader = matches!(self.encoding, Some(Encoding::Shell | Encoding::Dotenv));
+
+        self.format == Some(Format::Env) && is_reader && !self.is_base64
+    }
+
+    /// Whether a whole secret goes into a file named `.env`, and the line does not say which program reads that.
+    pub fn has_unknown_reader(&self, target: &Target) -> bool {
+        let is_dot_env = matches!(target, Target::File(name) if dotenv::has_usual_name(name));
+
+        is_dot_env && self.format == Some(Format::Env) && self.encoding.is_none()
     }
 
     pub fn takes_certificate(&self) -> bool {

@@ -48,6 +48,9 @@ pub struct Secret {
     /// Secrets and ConfigMaps use these keys. The pod's spec shows the others.
     #[serde(default, skip_serializing_if = "is_default")]
     pub keys: Vec<String>,
+    /// The same for the keys that need not exist.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub optional_keys: Vec<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub expires_seconds: Option<i64>,
     /// The credentials that were replaced first expire at this time.
@@ -101,6 +104,8 @@ pub enum Kind {
     Certificate,
     /// This is a token without a lease.
     Expiring,
+    /// Vault has no such KV secret, and each reference to it is optional.
+    Absent,
     #[default]
     #[serde(other)]
     Unknown,

@@ -2,12 +2,14 @@
 //!
 //! No search passes the start of the next reference, so the time is linear in the text.
 
-pub(crate) mod quotes;
 mod url_encoded;
 
 use std::borrow::Cow;
 
-pub use self::quotes::Quotes;
+use zeroize::Zeroizing;
+
+pub use crate::quotes::Quotes;
+use crate::quotes::{self, REFERENCE};
 use crate::reference::{self, Reference, Source};
 
 const PREFIX: &str = "vault:";
@@ -281,17 +283,21 @@ fn with_context(pieces: Vec<Piece<'_>>) -> Vec<Piece<'_>> {
         }
     }
 
-    let mut reader = quotes::Reader::default();
+    let mut outline = Zeroizing::new(String::new());
+    let mut references = Vec::new();
     // Nothing follows the last text, and most values have no other.
     for piece in all.split_last_mut().into_iter().flat_map(|(_, others)| others) {
         match piece {
-            Piece::Text(text) => reader.read(text),
+            Piece::Text(text) => outline.extend(text.split(REFERENCE)),
             Piece::Reference { quotes, .. } => {
-                *quotes = reader.quotes();
-                reader.read("value");
+                outline.push(REFERENCE);
+                references.push(quotes);
             }
             Piece::Invalid { .. } => {}
         }
+    }
+    for (quotes, (_, found)) in references.into_iter().zip(quotes::in_script(&outline)) {
+        *quotes = found;
     }
 
     all
@@ -334,7 +340,7 @@ fn closed(body: &str) -> Result<Option<&str>, TextError> {
     let mut lines = words.split('\n').map(str::trim_start);
     let first_line = lines.next().unwrap_or_default();
 
-    if !lines.all(|line| line.starts_with("encode=") || line.starts_with("decode=")) {
+    if !lines.all(|line| ["encode=", "decode=", "optional"].iter().any(|option| line.starts_with(option))) {
         return Err(TextError::Unclosed);
     }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::description::{Container, Description, Key};
+use crate::description::{Container, Description, EnvFrom, Key};
 
 /// What the kubelet adds to the mode of each file if the pod has an `fsGroup`.
 const FS_GROUP_MODE: u32 = 0o440;
@@ -15,6 +15,8 @@ pub type KeyNames = BTreeMap<String, BTreeSet<String>>;
 pub struct Use {
     pub key: Key,
     pub place: Place,
+    /// The variable's definition names another key, and this one of `envFrom` takes its place.
+    pub is_override: bool,
 }
 
 #[derive(Clone)]
@@ -35,22 +37,22 @@ pub enum Place {
     },
 }
 
-/// A required key is listed even if it is missing.
-pub fn uses(description: &Description, names: &KeyNames) -> Vec<Use> {
+/// A required key is listed even if it is missing. `resolved` has the objects of `vault-resolve`.
+pub fn uses(description: &Description, names: &KeyNames, resolved: &[String]) -> Vec<Use> {
     let mut uses = files(description, names);
     for container in &description.containers {
-        uses.extend(variables(container, names));
+        uses.extend(variables(container, names, resolved));
     }
     uses
 }
 
-fn variables(container: &Container, names: &KeyNames) -> Vec<Use> {
+fn variables(container: &Container, names: &KeyNames, resolved: &[String]) -> Vec<Use> {
     let mut by_name = BTreeMap::new();
     for source in &container.env_from {
         for key in all_keys(&source.object, names) {
             let name = format!("{}{}", source.prefix, key.name);
             let place = Place::EnvFrom { container: container.name.clone(), name: name.clone() };
-            by_name.insert(name, Use { key, place });
+            by_name.insert(name, Use { key, place, is_override: false });
         }
     }
 
@@ -59,13 +61,28 @@ fn variables(container: &Container, names: &KeyNames) -> Vec<Use> {
             Some(key) if is_skipped(key, names) => {}
             Some(key) => {
                 let place = Place::Variable { container: container.name.clone(), index };
-                by_name.insert(variable.name.clone(), Use { key: key.clone(), place });
+                let is_copy = resolved.contains(&key.object) && repeats_env_from(container, &variable.name, key);
+                let later = by_name.remove(&variable.name).filter(|used| {
+                    is_copy && matches!(used.place, Place::EnvFrom { .. }) && used.key.object != key.object
+                });
+
+                let is_override = later.is_some();
+                let key = later.map_or_else(|| key.clone(), |used| used.key);
+                by_name.insert(variable.name.clone(), Use { key, place, is_override });
             }
             None => _ = by_name.remove(&variable.name),
         }
     }
 
     by_name.into_values().collect()
+}
+
+/// `lint --fix` adds such a definition only so that the policy sees the key. It must not hide a later source of `envFrom`.
+fn repeats_env_from(container: &Container, name: &str, key: &Key) -> bool {
+    let defines_it =
+        |source: &EnvFrom| source.object == key.object && name.strip_prefix(&source.prefix) == Some(&key.name);
+
+    key.is_optional && container.env_from.iter().any(defines_it)
 }
 
 fn files(description: &Description, names: &KeyNames) -> Vec<Use> {
@@ -88,7 +105,7 @@ fn files(description: &Description, names: &KeyNames) -> Vec<Use> {
         };
         for (path, key) in items.into_iter().filter(|(path, _)| is_mounted(path)) {
             let place = Place::File { volume: volume.clone(), path: path.clone(), mode };
-            by_path.insert((volume, path), Use { key, place });
+            by_path.insert((volume, path), Use { key, place, is_override: false });
         }
     }
 

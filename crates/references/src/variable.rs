@@ -62,6 +62,9 @@ fn is_sentence(after_prefix: &str) -> bool {
     while words.pop_if(|word| word.starts_with("encode=") || word.starts_with("decode=")).is_some() {}
 
     let is_one_word = matches!(words.as_slice(), [word] if !word.starts_with('#'));
+
+    words.pop_if(|word| *word == "optional");
+    while words.pop_if(|word| word.starts_with("encode=") || word.starts_with("decode=")).is_some() {}
     let is_path_and_key = words.join(" ").split_once('#').is_some_and(|(path, key)| {
         let is_key = key.trim().starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
         path.contains('/') && is_key && !path.trim().contains(' ') && !key.trim().contains(' ')

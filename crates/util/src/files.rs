@@ -1,8 +1,8 @@
 //! Reads and watches the small files that the configuration names. Limits their size, never blocks on a pipe, and wipes
-//! what it read.
+//! what it read. The commands also replace a file here.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -35,6 +35,26 @@ pub fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
     let mark_length = bytes.len() - wire::byte_order_mark::strip_from_bytes(&bytes).len();
     bytes.drain(..mark_length);
     Ok(bytes)
+}
+
+/// Replaces a user's file in one step. It keeps its permissions, and a link keeps pointing to it.
+pub fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let target = fs::canonicalize(path).unwrap_or_else(|_| path.into());
+    let mut file = temporary_beside(&target)?;
+    file.write_all(text.as_bytes())?;
+    if let Ok(old) = target.metadata() {
+        file.as_file().set_permissions(old.permissions())?;
+    }
+
+    file.as_file().sync_all()?;
+    file.persist(&target).map(drop).map_err(|error| error.error)
+}
+
+pub fn temporary_beside(path: &Path) -> io::Result<tempfile::NamedTempFile> {
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let readable = std::os::unix::fs::PermissionsExt::from_mode(0o666);
+
+    tempfile::Builder::new().permissions(readable).tempfile_in(directory.unwrap_or(Path::new(".")))
 }
 
 /// Detects changed files by content: the kubelet updates a mounted Secret by swapping a symlink, which file times and

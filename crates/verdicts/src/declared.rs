@@ -2,11 +2,13 @@
 
 use references::line::{self, FILES_MAX, Line, REFERENCES_MAX, TargetParser};
 use references::pod::{PodView, Value, has_entry};
+use references::summary::Secret;
 use references::text::{self, Piece};
 use references::variable::is_reference;
 use references::{STORE_VARIABLE, Source};
 
 use crate::object::{ContainerSpec, PodObject};
+use crate::pod::is_same;
 use crate::verdict::{Advice, State, Verdict};
 
 /// The references that the init container reads, as far as the spec shows them.
@@ -59,6 +61,18 @@ impl Declared {
     /// Whether only the pod's summary can name all its sources.
     pub(crate) fn is_incomplete(&self) -> bool {
         self.has_hidden_references || self.resolves_objects
+    }
+
+    /// Whether a new pod would start without this source. `secret` has the keys that its objects use.
+    pub(crate) fn is_optional(&self, source: &Source, secret: Option<&Secret>) -> bool {
+        let lines = self.references.iter().filter(|line| is_same(&line.source, source));
+        let mut are_optional = Vec::from_iter(lines.map(|line| line.options.is_optional));
+        if let Some(secret) = secret {
+            are_optional.extend(secret.keys.first().map(|_| false));
+            are_optional.extend(secret.optional_keys.first().map(|_| true));
+        }
+
+        !self.has_hidden_references && !are_optional.is_empty() && !are_optional.contains(&false)
     }
 
     /// Returns the sources of the references that the sidecar of a hand-written pod does not have.

@@ -256,7 +256,8 @@ impl Pod {
         for (source, secret) in self.sources(selection).into_iter().chain(others) {
             let kind = secret.map_or(Kind::Unknown, |secret| secret.origin.kind);
             // A stated time needs Vault's clock, which each response has, even a refusal.
-            if matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Unknown) || times.changed_seconds.is_some() {
+            let is_compared = matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Absent | Kind::Unknown);
+            if is_compared || times.changed_seconds.is_some() {
                 vault_sources.push(selection.for_user(&source, self.shown_vault_namespace()));
             }
         }
@@ -335,7 +336,8 @@ fn not_working(container: &str, status: &ContainerStatus, advice: Advice) -> Evi
 
     match (end, reason) {
         (Some(end), _) if end.exit_code != 0 => {
-            failing(format!("{container} has exited with {}", end.exit_code), advice)
+            let causes = wire::failed_start::causes(&end.message).map_or_default(|causes| format!(": {causes}"));
+            failing(format!("{container} has exited with {}{causes}", end.exit_code), advice)
         }
         // It has no log.
         (_, Some(reason)) => failing(format!("{container} cannot start: {reason}"), Advice::DescribePod),

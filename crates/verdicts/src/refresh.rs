@@ -13,7 +13,7 @@ use crate::vault::{Answer, Answers, Content};
 impl Pod {
     /// Returns the KV secrets and static roles that the sidecar reads again at a refresh, as Vault must be asked for them.
     pub fn refreshed_sources(&self, selection: &Selection) -> Vec<Source> {
-        self.refreshed(selection).into_iter().map(|(source, _)| source).collect()
+        self.refreshed(selection).into_iter().map(|(source, ..)| source).collect()
     }
 
     /// Returns the value for `vault-refresh`, if the sidecar has an older version and the pod lacks that value.
@@ -22,8 +22,9 @@ impl Pod {
     pub fn wanted_refresh(&self, selection: &Selection, answers: &Answers) -> Option<String> {
         let mut is_behind = false;
         let mut latest = i64::MIN;
+        let mut deletions = 0;
 
-        for (source, origin) in self.refreshed(selection) {
+        for (source, origin, is_optional) in self.refreshed(selection) {
             let answer = answers.about(&source);
             // The value would change with the missing answer, and the pod would get a second patch.
             if answer.content == Content::NotAsked {
@@ -42,13 +43,21 @@ impl Pod {
                 is_behind |= in_vault > own;
                 latest = latest.max(in_vault);
             }
+
+            // Vault gives no time for a deletion. A value just after the pod's version differs from each earlier one.
+            let is_deleted = origin.kind == Kind::Versioned && matches!(answer.content, Content::Gone(_));
+            if is_deleted && is_optional && !is_other_vault {
+                is_behind = true;
+                deletions += 1;
+            }
         }
 
-        let value = format!("{:.6}", Timestamp::from_microsecond(latest).ok()?);
+        let value = format!("{:.6}", Timestamp::from_microsecond(latest + deletions).ok()?);
         (is_behind && refresh_mark(value.as_bytes()) != self.refresh).then_some(value)
     }
 
-    fn refreshed(&self, selection: &Selection) -> Vec<(Source, &Origin)> {
+    /// Also says whether each is optional.
+    fn refreshed(&self, selection: &Selection) -> Vec<(Source, &Origin, bool)> {
         if !self.follows_refresh || self.is_terminating || !matches!(self.evidence, Evidence::OfSidecar(_)) {
             return Vec::new();
         }
@@ -59,7 +68,8 @@ impl Pod {
                 && source.version().is_none()
                 && changed_in_pod(&secret.origin).is_some()
             {
-                found.push((selection.for_user(&source, self.shown_vault_namespace()), &secret.origin));
+                let is_optional = self.declared.is_optional(&source, Some(secret));
+                found.push((selection.for_user(&source, self.shown_vault_namespace()), &secret.origin, is_optional));
             }
         }
 
@@ -72,6 +82,8 @@ fn changed_in_pod(origin: &Origin) -> Option<i64> {
     match origin.kind {
         Kind::Versioned => origin.version.map(|version| version.created_micros),
         Kind::StaticRole => origin.rotated_micros,
+        // Each version is newer.
+        Kind::Absent => Some(0),
         _ => None,
     }
 }

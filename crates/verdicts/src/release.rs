@@ -13,7 +13,7 @@ pub enum ReleaseCheck {
     UnknownEngine,
 }
 
-pub fn of_release(source: &Source, key: Option<&str>, answers: &Answers) -> ReleaseCheck {
+pub fn of_release(source: &Source, key: Option<&str>, is_optional: bool, answers: &Answers) -> ReleaseCheck {
     let answer = answers.about(source);
     if answer.content == Content::OtherEngine {
         return ReleaseCheck::OtherEngine;
@@ -24,6 +24,7 @@ pub fn of_release(source: &Source, key: Option<&str>, answers: &Answers) -> Rele
         return ReleaseCheck::UnknownEngine;
     }
 
+    let key = key.filter(|_| !is_optional);
     let found = answer.content.version_with(key.into_iter());
     let version = found.as_ref().ok().map(|version| version.number);
     let verdict = match found {
@@ -32,6 +33,8 @@ pub fn of_release(source: &Source, key: Option<&str>, answers: &Answers) -> Rele
             Verdict::new(State::Unknown, detail, Advice::SubkeysRule)
         }
         Ok(_) => answers.unless_cached(answer.by_pin(source)),
+        Err(verdict) if verdict.state == State::Missing && is_optional => answers
+            .unless_cached(Verdict { detail: format!("{}, and it is optional", verdict.detail), ..Verdict::PROVEN }),
         Err(verdict) => verdict,
     };
 

@@ -136,7 +136,7 @@ impl Pod {
                 _ => false,
             };
 
-            let is_compared = secret.origin.kind == Kind::Versioned || is_database_role;
+            let is_compared = matches!(secret.origin.kind, Kind::Versioned | Kind::Absent) || is_database_role;
             if is_compared && is_denied && mounts.len() < DENIED_MOUNTS_MAX {
                 mounts.insert(mount());
             }

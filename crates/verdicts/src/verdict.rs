@@ -170,7 +170,7 @@ impl Advice {
                 "A new pod would not start. Write the secret again, restore it with vault kv undelete, or correct the reference."
             }
             Self::AddKey => {
-                "Run kubernetes-vault env-from again, and apply its Secret and its lines for the pod. To leave the key out, add --except KEY."
+                "Run kubernetes-vault env-from again, and apply what it writes. To leave the key out, add --except KEY."
             }
             Self::CorrectAllKeys => {
                 "Correct the annotation pod.boostport.com/vault-all-keys, as kubernetes-vault env-from prints it, or remove it."

@@ -14,6 +14,7 @@ pub mod answer;
 mod base64;
 pub mod byte_order_mark;
 pub mod duration;
+pub mod failed_start;
 #[cfg(test)]
 mod fuzz;
 pub mod gojson;

@@ -27,7 +27,7 @@ impl RefusedValue {
     pub fn text(&self) -> String {
         format!(
             "The key {} is missing or null, or its new value cannot be written exactly. This pod keeps its last files, \
-             but new pods will not start. The log of keep names the secret, the place and the remedy.",
+             but new pods will not start. The log of vault-keep names the secret, the place and the remedy.",
             self.key()
         )
     }

@@ -20,7 +20,7 @@ use super::read_vault::reader::{Fetched, Reader};
 use super::read_vault::{Mount, ReadError};
 use super::revoke::revoke;
 use super::stored_certificates::expired_certificates;
-use super::write_files::{Volumes, entry_errors};
+use super::write_files::{Volumes, all_errors};
 use crate::clock::{Clocks, FOREVER};
 use crate::context::Context;
 use crate::exit::{self, Cause, ExitError};
@@ -175,7 +175,6 @@ fn write_files(
 ) -> Result<(), ExitError> {
     let plan = &volumes.plan;
     let values: Vec<_> = answers.iter().map(|answer| (answer.source, &answer.values)).collect();
-    failures.extend(entry_errors(plan, &values));
 
     if plan.discard_token {
         let setting = variables::written_name("DISCARD_TOKEN");
@@ -185,6 +184,7 @@ fn write_files(
     }
 
     if !failures.is_empty() {
+        failures.extend(all_errors(plan, &values));
         return Err(ExitError::new(Cause::Secret, exit::join_errors(&failures)));
     }
     if !keeps_earlier {
@@ -192,7 +192,10 @@ fn write_files(
         volumes.clear()?;
     }
 
-    volumes.replace_all(&values)?;
+    volumes.replace_all(&values).map_err(|first| match all_errors(plan, &values) {
+        errors if errors.is_empty() => first,
+        errors => ExitError::new(Cause::Secret, exit::join_errors(&errors)),
+    })?;
     for answer in answers {
         if let Some(version) = answer.values.version {
             log::debug(&format!("Wrote version {} of {}.", version.number, plan.sources[answer.source]));

@@ -41,6 +41,7 @@ struct Value {
 
 pub(crate) fn origin(plan: &Plan, source: usize, values: &Values, lifetime: &Lifetime) -> Origin {
     let kind = match lifetime {
+        _ if values.is_absent => Kind::Absent,
         _ if values.version.is_some() => Kind::Versioned,
         Lifetime::Pinned | Lifetime::Static => Kind::Unversioned,
         Lifetime::Rotates(_) | Lifetime::Scheduled(_) => Kind::StaticRole,
@@ -58,7 +59,7 @@ pub(crate) fn origin(plan: &Plan, source: usize, values: &Values, lifetime: &Lif
     Origin {
         kind,
         version: values.version,
-        mount: values.mount.clone().filter(|_| matches!(kind, Kind::Versioned | Kind::StaticRole)),
+        mount: values.mount.clone().filter(|_| matches!(kind, Kind::Versioned | Kind::StaticRole | Kind::Absent)),
         rotated_micros: values.rotated_micros,
         read_seconds: values.read_seconds.filter(|_| kind != Kind::Versioned),
         certificate_expires_seconds,
@@ -67,10 +68,20 @@ pub(crate) fn origin(plan: &Plan, source: usize, values: &Values, lifetime: &Lif
 
 /// Describes a source that has not changed since the pod's start.
 pub(crate) fn describe(plan: &Plan, source: usize, origin: Origin) -> Secret {
-    let parts =
-        plan.entries.iter().filter(|entry| entry.source == source && matches!(entry.target, Target::Part { .. }));
-    let keys: BTreeSet<String> = parts.filter_map(|entry| entry.key.clone()).collect();
-    Secret { source: plan.sources[source].to_string(), origin, keys: keys.into_iter().collect(), ..Secret::default() }
+    let keys = |is_optional: bool| {
+        let parts =
+            plan.entries.iter().filter(|entry| entry.source == source && matches!(entry.target, Target::Part { .. }));
+        let keys = parts.filter(|entry| entry.options.is_optional == is_optional).filter_map(|entry| entry.key.clone());
+        Vec::from_iter(BTreeSet::from_iter(keys))
+    };
+
+    Secret {
+        source: plan.sources[source].to_string(),
+        origin,
+        keys: keys(false),
+        optional_keys: keys(true),
+        ..Secret::default()
+    }
 }
 
 impl History {
@@ -117,9 +128,10 @@ impl History {
     /// The volumes now have the values of `origin`.
     pub(crate) fn record(&mut self, origin: Origin, digests: Digests, now_millis: i64) {
         let mut places: BTreeMap<Place, Vec<Value>> = self.places.drain(..).collect();
-        // The keys of a directory may come and go without end.
+        // The keys of a directory may come and go without end. A container may still have an optional variable that is gone.
         places.retain(|place, values| {
-            digests.contains_key(place) || values.first().is_some_and(|first| first.digest != Some(ABSENT))
+            let was_there = values.first().is_some_and(|first| first.digest != Some(ABSENT));
+            was_there || digests.contains_key(place) || matches!(place, Place::Variable { .. })
         });
 
         let mut all: Digests = places.keys().map(|place| (place.clone(), ABSENT)).collect();

@@ -23,6 +23,7 @@ mod named_vault;
 mod null_values;
 mod objects;
 mod on_change;
+mod optional;
 mod other_containers;
 mod proxies;
 mod pushes;

@@ -175,8 +175,11 @@ sandboxed_test!(unnamed_reference_ends_the_start, async {
     let end = Init::start(&objects.variables(&[])).end().await;
     assert_eq!(end.code, Some(2), "{}", end.log);
     assert!(end.message.contains("`pod.boostport.com/vault-resolve: secret/a`"), "{}", end.message);
-    assert!(end.message.contains("StatefulSet, also delete this pod"), "{}", end.message);
+    assert!(!end.message.contains("StatefulSet"), "{}", end.message);
     assert!(!end.log.contains("Listening"), "it must cost no secret_id: {}", end.log);
+
+    let end = Init::start(&objects.variables(&[("IN_STATEFUL_SET", "true")])).end().await;
+    assert!(end.message.contains("StatefulSet, also delete this pod"), "{}", end.message);
 });
 
 sandboxed_test!(ciphertext_and_the_policys_findings_are_warnings, async {
@@ -192,4 +195,18 @@ sandboxed_test!(ciphertext_and_the_policys_findings_are_warnings, async {
         assert_eq!((end.code, end.message), (Some(0), format!("attempt=a1\n{lines}")), "{}", end.log);
     }
     assert_eq!(objects.copy("config"), CIPHERTEXT);
+});
+
+sandboxed_test!(one_failure_names_each_key_of_a_secret, async {
+    let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
+    let objects = Objects::new("vault:kv/a#k");
+    objects.edit("a", &[("one", "vault:kv/a#k"), ("two", "b=${vault:kv/a#k encode=none}"), ("fine", "vault:kv/b#k")]);
+
+    let description = "container app\nenv A\nenv B\nenv C\nsecret/a required key 0 one\n\
+                       secret/a required key 1 fine\nsecret/a required key 2 two";
+    let variables = objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("POD_OBJECTS", description)]);
+    let end = SecretVolumes::new().pushed(&vault, &variables).await.end().await;
+
+    let is_named = |key| end.message.contains(&format!("Cannot write secret/a, key {key} "));
+    assert_eq!(["one", "fine", "two"].map(is_named), [true, false, true], "{}", end.message);
 });

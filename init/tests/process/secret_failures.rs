@@ -221,7 +221,7 @@ sandboxed_test!(one_message_names_all_wrong_references, async {
     let end = volumes.deliver(&vault, &many).await;
     let named = end.message.matches("Cannot read").count();
     volumes.assert_failed(&end, 10, &format!("The log has {} more.", 40 - named));
-    assert!(named > 10 && end.message.ends_with("delete this pod."), "{}", end.message);
+    assert!(named > 10 && end.message.ends_with(" more."), "{}", end.message);
     assert!((0..40).all(|n| end.log.contains(&format!("kv/denied-{n}:"))), "{}", end.log);
 
     let end = Init::start(&volumes.variables(&[("SECRET_FILES", "a\nb=kv/a#k\nc")])).end().await;

@@ -2,7 +2,7 @@
 
 use crate::objects::Objects;
 use crate::support::fake_vault::{Answer, FakeVault, denied};
-use crate::support::harness::sandboxed_test;
+use crate::support::harness::{Init, sandboxed_test};
 use crate::support::rig::{ACCEPTED, KV_FILE, OFTEN, Rig, answer};
 use crate::support::secrets::{SecretVolumes, engines, kv};
 
@@ -89,16 +89,14 @@ sandboxed_test!(keep_reports_the_key_that_no_variable_can_hold, async {
 sandboxed_test!(quote_in_the_text_of_a_secret_does_not_blame_the_value, async {
     let vault = FakeVault::start(|path, _| if path == "kv/data/a" { kv("CANARY's") } else { engines(path) }).await;
 
-    for (text, words) in [
-        ("password='${vault:kv/b#k encode=url}'", "the text around its references has a character"),
-        ("password=${vault:kv/a#k}", "or use a file (vault-secret-files)"),
-    ] {
-        let objects = Objects::new(text);
-        let only_a_variable = ("POD_OBJECTS", "container app\nenv A\nsecret/a required key 0 config");
-        let env =
-            objects.variables(&[("SECRET_RESOLVE", "secret/a"), ("SETTINGS_FROM_LABEL", "true"), only_a_variable]);
-        let end = SecretVolumes::new().pushed(&vault, &env).await.end().await;
+    let only_a_variable = ("POD_OBJECTS", "container app\nenv A\nsecret/a required key 0 config");
+    let settings = [("SECRET_RESOLVE", "secret/a"), ("SETTINGS_FROM_LABEL", "true"), only_a_variable];
 
-        assert!(end.code == Some(10) && end.message.contains(words), "{}", end.message);
-    }
+    let quoted = Objects::new("password='${vault:kv/b#k encode=url}'");
+    let end = Init::start(&SecretVolumes::new().variables(&quoted.variables(&settings))).end().await;
+    assert!(end.code == Some(2) && end.message.contains("the text around its references has"), "{}", end.message);
+
+    let plain = Objects::new("password=${vault:kv/a#k}");
+    let end = SecretVolumes::new().pushed(&vault, &plain.variables(&settings)).await.end().await;
+    assert!(end.code == Some(10) && end.message.contains("or use a file (vault-secret-files)"), "{}", end.message);
 });

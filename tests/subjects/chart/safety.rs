@@ -60,13 +60,24 @@ fn policies() -> Result<()> {
     for values in [STAGING, "--set=watchNamespace=shop"] {
         let found = policies(&[values])?;
         ensure!(
-            found == ["helm-objects", "injection", "restore", "tokens", "validation", "warnings", "workloads"],
+            found
+                == [
+                    "helm-objects",
+                    "injection",
+                    "restore",
+                    "secret-readers",
+                    "templates",
+                    "tokens",
+                    "validation",
+                    "warnings",
+                    "workloads"
+                ],
             "{found:?}"
         );
     }
 
     let found = policies(&[STAGING, "--set=injection.missingLabel=ignore"])?;
-    ensure!(found == ["injection", "restore", "tokens", "validation", "workloads"], "{found:?}");
+    ensure!(found == ["injection", "restore", "templates", "tokens", "validation", "workloads"], "{found:?}");
     Ok(())
 }
 

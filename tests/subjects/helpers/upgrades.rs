@@ -1,11 +1,9 @@
 //! The files of the last release, and what an upgrade and a rollback must keep.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use support::paths::repository;
 use support::releases;
 use tempfile::TempDir;
 use testbed::Testbed;
@@ -15,25 +13,7 @@ pub(crate) type Objects = BTreeMap<String, Value>;
 
 /// `charts/` and `deploy/` of the last release. `None` if this clone lacks it.
 pub(crate) fn released() -> Result<Option<TempDir>> {
-    released_paths(releases::last().commit, &["charts", "deploy"])
-}
-
-pub(crate) fn released_paths(commit: &str, paths: &[&str]) -> Result<Option<TempDir>> {
-    let found = Command::new("git").current_dir(repository()).args(["cat-file", "-e", commit]).output();
-    if !found.is_ok_and(|output| output.status.success()) {
-        println!("LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history");
-        return Ok(None);
-    }
-
-    let directory = tempfile::tempdir()?;
-    let archive = directory.path().join("released.tar");
-    let mut git = Command::new("git");
-    git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).arg(commit).args(paths);
-    ensure!(git.status()?.success(), "{commit} lacks one of {paths:?}");
-
-    let status = Command::new("tar").arg("-xf").arg(&archive).current_dir(&directory).status()?;
-    ensure!(status.success(), "tar: {status}");
-    Ok(Some(directory))
+    releases::last().export(&["charts", "deploy"])
 }
 
 pub(crate) async fn objects(bed: &Testbed, selection: &[&str]) -> Result<Objects> {

@@ -14,7 +14,6 @@ use support::{programs, releases};
 use testbed::{Testbed, poll_until};
 
 use super::{Release, create_namespace, dry_run, with_release};
-use crate::helpers::upgrades::released_paths;
 use crate::helpers::{LIMIT, UPDATE};
 
 /// Both labels, with reports. The tag is fixed, so that a new version changes no result.
@@ -100,7 +99,7 @@ pub(super) fn agree_with_lint() -> Result<()> {
 
 /// The pods come from the commit of the last release, so `make generate` cannot rewrite them.
 async fn released_pods_are_admitted(release: &Release<'_>) -> Result<()> {
-    let Some(released) = released_paths(releases::last().commit, &[PODS])? else { return Ok(()) };
+    let Some(released) = releases::last().export(&[PODS])? else { return Ok(()) };
     for (name, pod) in read(&released.path().join(PODS))? {
         if name.starts_with("refused-") || (name == NEEDS_1_36 && !release.bed.control_plane().is_at_least(36)) {
             continue;

@@ -56,12 +56,18 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
 async fn updates(bed: &Testbed, namespace: &str) -> Result<()> {
     let secrets = format!("/api/v1/namespaces/{namespace}/secrets");
     post(bed, &secrets, &from_helm("Secret", "plain")).await?.map_err(anyhow::Error::msg)?;
+    let unmarked_metadata = from_helm("Secret", "")["metadata"].take();
     let change =
         async |patch: Value| bed.kubectl(&["patch", "secret", "db", "-n", namespace, "-p", &patch.to_string()]).await;
 
     ensure!(change(json!({"stringData": {"a": INSIDE}})).await.is_err(), "an update has brought a reference");
     change(json!({"stringData": {"a": INSIDE}, "metadata": {"annotations": {MARK: "allowed"}}})).await?;
-    change(json!({"stringData": {"b": INSIDE}, "metadata": {"annotations": null}})).await?;
+    ensure!(change(json!({"metadata": {"annotations": null}})).await.is_err(), "a reference has lost its mark");
+    change(json!({"stringData": {"a": "plain"}, "metadata": {"annotations": null}})).await?;
+
+    // This Secret has had its reference before it came from Helm.
+    change(json!({"stringData": {"a": INSIDE}, "metadata": {"labels": null}})).await?;
+    change(json!({"stringData": {"b": INSIDE}, "metadata": unmarked_metadata})).await?;
 
     bed.kubectl(&["delete", "secret", "db", "-n", namespace]).await.map(drop)
 }

@@ -119,7 +119,10 @@ pub(super) fn workload(kind: &str, pod: &Value) -> Value {
 async fn update(bed: &Testbed, namespace: &str, kind: &str, old: &Value, new: &Value) -> Result<String> {
     let group = if kind == "CronJob" { "batch" } else { "apps" };
     let list = format!("/apis/{group}/v1/namespaces/{namespace}/{}s", kind.to_lowercase());
-    super::post(bed, &list, &workload(kind, old)).await?.map_err(anyhow::Error::msg)?;
+    // Some of these templates have a fault, which a restore lets through.
+    let mut restored = workload(kind, old);
+    restored["metadata"]["labels"] = json!({"velero.io/restore-name": "a"});
+    super::post(bed, &list, &restored).await?.map_err(anyhow::Error::msg)?;
 
     let request = http::Request::put(format!("{list}/web")).header("content-type", "application/json");
     let response = bed.client().send(request.body(serde_json::to_vec(&workload(kind, new))?.into())?).await?;
@@ -131,5 +134,9 @@ pub(super) async fn outcome(response: http::Response<kube::client::Body>) -> Res
     if !response.status().is_success() {
         return Ok(format!("refused: {}", String::from_utf8_lossy(&response.into_body().collect_bytes().await?)));
     }
-    Ok(response.headers().get("warning").map_or("passed".to_owned(), |warning| format!("warned: {warning:?}")))
+
+    // The API server itself warns of the further definitions of each reference.
+    let mut warnings = response.headers().get_all("warning").iter().map(|warning| format!("{warning:?}"));
+    let ours = warnings.find(|warning| !warning.contains("hides previous definition"));
+    Ok(ours.map_or("passed".to_owned(), |warning| format!("warned: {warning}")))
 }

@@ -24,8 +24,10 @@ mod refusals;
 mod rendering;
 mod restore;
 mod rollouts;
+mod secret_readers;
 mod security_context;
 mod service_account;
+mod templates;
 mod tokens;
 mod tools;
 mod upgrade;
@@ -63,6 +65,8 @@ testbed::cases! {
     Installed: injection_resolves_secrets_and_configmaps = objects::resolved,
     Installed: injection_refuses_a_missing_label = missing_label::refused,
     #[newer] Installed: injection_refuses_an_unmarked_secret_from_helm = helm_objects::refused,
+    Installed: injection_refuses_a_workload_without_pods = templates::refused,
+    Installed: injection_refuses_a_reader_without_the_label = secret_readers::refused,
     #[gate] Installed: injection_refuses_each_slip_with_each_tool = tools::refuse_slips,
     Installed: injection_limits_the_lifetime_of_tokens = tokens::limited,
     Installed: injection_warns_of_a_proxy_with_a_secret = proxies::warned,
@@ -179,16 +183,36 @@ impl<'a> Release<'a> {
 
 fn without_kubelet_check(value: Value) -> Value {
     let is_check = |item: &Value| item["name"] == "VAULT_NEEDS_KUBELET_1_35" || item["name"] == "vault-kubelet";
-    let has_only_check = |value: &Value| matches!(value.as_array().map(Vec::as_slice), Some([item]) if is_check(item));
+    let has_only_check =
+        |value: &Value| value.as_array().is_some_and(|items| !items.is_empty() && items.iter().all(is_check));
 
     match value {
-        Value::Array(items) => items.into_iter().filter(|item| !is_check(item)).map(without_kubelet_check).collect(),
+        Value::Array(items) => {
+            without_fallbacks(items).into_iter().filter(|item| !is_check(item)).map(without_kubelet_check).collect()
+        }
         Value::Object(fields) => {
             let others = fields.into_iter().filter(|(_, value)| !has_only_check(value));
             others.map(|(key, value)| (key, without_kubelet_check(value))).collect()
         }
         other => other,
     }
+}
+
+/// Keeps the first of the three definitions of each reference. The golden results have all.
+fn without_fallbacks(mut items: Vec<Value>) -> Vec<Value> {
+    for index in (0..items.len()).rev() {
+        let name = items[index]["name"].clone();
+        let repeats = |item: &Value| item["name"] == name && item["valueFrom"]["fileKeyRef"]["key"] == name;
+
+        if items[index] == json!({"name": name})
+            && let Some(offset) = items[index..].iter().position(repeats)
+        {
+            items.remove(index + offset);
+            items.remove(index);
+        }
+    }
+
+    items
 }
 
 /// Installs or removes the shared release, unless the previous case has left the cluster as the next one needs it.
@@ -283,7 +307,7 @@ fn from_secret(name: &str, secret: &str) -> Value {
 
 /// What the policy makes of a variable with a reference.
 fn from_file(container: &str, name: &str) -> Value {
-    let file = json!({"volumeName": "vault-env", "path": format!("{container}.env"), "key": name, "optional": false});
+    let file = json!({"volumeName": "vault-env", "path": format!("{container}.env"), "key": name, "optional": true});
     json!({"name": name, "valueFrom": {"fileKeyRef": file}})
 }
 

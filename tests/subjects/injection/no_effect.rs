@@ -30,7 +30,7 @@ const NO_CONTROLLER: [&str; 2] =
     ["--values=values/no-controller.yaml", "--set=vault.addr=https://vault:8200,serviceAccountLogin.method=kubernetes"];
 
 pub(super) async fn refused(bed: &Testbed) -> Result<()> {
-    with_release(bed, "effect", &["--set=restarts.enabled=true"], async |release| {
+    with_release(bed, "effect", &["--set=restarts.enabled=true,installation.store=teams"], async |release| {
         let misplaced = on_workload("annotations", ON_CHANGE, "restart", &with_secret(&[]));
         wait_for(bed, &release.namespace, &misplaced, OUTSIDE).await?;
         is_as_in_the_manual(release, &misplaced).await?;
@@ -44,6 +44,12 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
             let is_refused = *words != PASSED && object["kind"] != "Pod" && is_ours;
             ensure!(result.contains(words) && result.starts_with("refused") == is_refused, "{object}: {result}");
             ensure!(is_noted == (*words != PASSED), "lint disagrees about {object}");
+        }
+
+        for (mount, words) in [("teams", PASSED), ("other", "credentials with a lease")] {
+            let reader = pod(&[], with_env(&[("A", &format!("vault:{mount}/shop/creds/db#k"))]));
+            let result = create(bed, &release.namespace, &workload("Deployment", &reader)).await?;
+            ensure!(result.contains(words), "{mount}: {result}");
         }
 
         create_namespace(bed, "unwatched").await?;

@@ -50,10 +50,12 @@ pub(super) fn same_objects() -> Result<()> {
     ] {
         let command = policies(documents(&printed(&[flags, &["--namespace=vault"]].concat())?)?);
 
-        // Only the chart has the policies for warnings, tokens and restored pods.
+        // Only the chart has these policies.
         let mut chart = policies(rendered("vault", values)?);
         chart.retain(|object| {
-            !["-restore", "-tokens", "-warnings"].iter().any(|part| object["metadata"].to_string().contains(part))
+            !["-restore", "-secret-readers", "-templates", "-tokens", "-warnings"]
+                .iter()
+                .any(|part| object["metadata"].to_string().contains(part))
         });
         ensure!(command.len() == count && chart.len() == count, "{flags:?}: {} and {}", command.len(), chart.len());
 

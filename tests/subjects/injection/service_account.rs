@@ -45,8 +45,16 @@ async fn without_reports(release: &Release<'_>) -> Result<()> {
     ensure!(named(&spec["volumes"], "vault-login")["projected"]["sources"][0] == token, "{stored}");
     ensure!(spec["containers"][0]["volumeMounts"].is_null(), "the application sees a token: {stored}");
 
-    let variables =
-        ["VAULT_AUTH_ROLE", "SECRET_ENV", "SETTINGS_FROM_LABEL", "VAULT_ADDR", "VAULT_AUTH_METHOD", "VAULT_AUTH_MOUNT"];
+    let variables = [
+        "VAULT_AUTH_ROLE",
+        "SECRET_ENV",
+        "SETTINGS_FROM_LABEL",
+        "DUPLICATE_VARIABLES",
+        "DUPLICATE_VARIABLES",
+        "VAULT_ADDR",
+        "VAULT_AUTH_METHOD",
+        "VAULT_AUTH_MOUNT",
+    ];
     ensure!(names(&spec["initContainers"][1]["env"]) == variables, "{stored}");
     ensure!(init_variable(&stored, "VAULT_AUTH_ROLE")["value"] == "long.name", "{stored}");
 

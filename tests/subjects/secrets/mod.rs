@@ -1,6 +1,7 @@
 //! The command `secrets`, with real pods. They have the installation of `rotation`.
 
 pub(crate) mod clients;
+mod empty;
 mod env_from;
 mod hand_written;
 mod leak;
@@ -19,6 +20,9 @@ testbed::cases! {
     #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
     #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
+    #[gate] Cluster: empty_value_is_an_empty_variable = empty::each_kubelet,
+    #[pages("docs/references.md")]
+    #[gate] Cluster: env_from_keeps_each_revision_working = env_from::revisions,
     #[slow] Cluster: env_from_gives_each_key_and_reports_a_new_one = env_from::each_key,
     #[pages("docs/find-old-secrets.md")]
     #[gate] Cluster: no_command_succeeds_without_looking = missing::each,

@@ -3,12 +3,13 @@
 use anyhow::{Context as _, Result, ensure};
 use reqwest::Method;
 use serde_json::{Value, json};
-use testbed::Testbed;
+use testbed::{Testbed, poll_until};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::helpers::{INIT, Site};
+use crate::helpers::LIMIT;
 
 const AUDIENCE: &str = "kubernetes-vault-login";
 const CONFIG: &str = "auth/production-jwt/config";
@@ -66,6 +67,12 @@ pub(super) async fn are_followed(other: &Testbed) -> Result<()> {
         .await?;
     site.run(&format!("{INIT} -n default --rebuilt")).await?;
     log_in(bed, "own.name", AUDIENCE).await?;
+
+    // A tool may restore the workloads of a rebuilt cluster before the chart.
+    let early = "kubectl run early --image=app --labels=pod.boostport.com/vault-approle=shop.web --dry-run=server";
+    let is_refused = async || Ok(site.refuses(early, "Install its chart").await.ok());
+    poll_until("the guard", LIMIT, is_refused).await?;
+    site.run("kubectl run other --image=app --dry-run=server").await?;
 
     bed.stop().await;
     Ok(())

@@ -1,6 +1,12 @@
 //! The last release of `tests/fixtures/released/releases.tsv`, and the directory in which `scripts/released` builds it.
 
 use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use tempfile::TempDir;
+
+use crate::paths::repository;
 
 const TABLE: &str = include_str!("../../fixtures/released/releases.tsv");
 
@@ -24,6 +30,28 @@ pub fn last() -> Release {
 }
 
 impl Release {
+    /// Returns a directory with these paths of the release, or `None` if this clone lacks it.
+    pub fn export(self, paths: &[&str]) -> Result<Option<TempDir>> {
+        let commit = self.commit;
+        let found = Command::new("git").current_dir(repository()).args(["cat-file", "-e", commit]).output();
+        if !found.is_ok_and(|output| output.status.success()) {
+            println!(
+                "LEFT OUT: the upgrade of the released manifests, because this is not a git clone with its history"
+            );
+            return Ok(None);
+        }
+
+        let directory = tempfile::tempdir()?;
+        let archive = directory.path().join("released.tar");
+        let mut git = Command::new("git");
+        git.current_dir(repository()).args(["archive", "--output"]).arg(&archive).arg(commit).args(paths);
+        ensure!(git.status()?.success(), "{commit} lacks one of {paths:?}");
+
+        let status = Command::new("tar").arg("-xf").arg(&archive).current_dir(&directory).status()?;
+        ensure!(status.success(), "tar: {status}");
+        Ok(Some(directory))
+    }
+
     /// Returns the controller, if it is built. The init container and the chart are beside it.
     #[must_use]
     pub fn controller(self) -> Option<PathBuf> {

@@ -70,7 +70,7 @@
         'kind': dyn(
           !e.value.matches(r'(?i)^\s*(vault:|(["\x27]|>>)vault:.*#)') ? 'text'
           : e.value.matches(r'^[^:]*:\s') && !has(e.number) && !e.value.matches(
-            r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*)(\s+(en|de)code=\S*)*\s*$') ? 'text'
+            r'^[^:]*:\s+([^\s#]\S*|[^\s#]*/[^\s#]*\s*#\s*[A-Za-z_]\S*((\s+(en|de)code=\S*)*\s+optional)?)(\s+(en|de)code=\S*)*\s*$') ? 'text'
           : e.value.matches(r'^[^:]*:([^:][^#]*)?#|^vault:login$') ? 'reference'
           : e.value.matches(r'^vault:v[0-9]+:[A-Za-z0-9+=]{20,}\s*$') ? 'ciphertext'
           : e.value.matches('^[^:]*::') ? 'escaped'

@@ -70,11 +70,12 @@
   # Linux starts no program with a variable of 128 KiB. The second limit keeps the next search within CEL's budget.
   - name: hasTooManyObjects
     expression: size(variables.description) > 100000 || size(variables.mentionedObjects) > 500
-  # The objects that our containers mount.
+  # The objects that our containers mount. A source of `envFrom` may override a key of a resolved object.
   - name: objects
     expression: |-
       variables.hasTooManyObjects ? [] : variables.mentionedObjects.transformList(i, name,
-        variables.mentionedObjects.indexOf(name) == i && (!variables.ignoresReferences || name in variables.resolved),
+        variables.mentionedObjects.indexOf(name) == i && (!variables.ignoresReferences || name in variables.resolved ||
+          variables.resolves && ['required', 'optional'].exists(need, variables.description.contains(name + ' ' + need + ' envFrom'))),
         name)
   # Any user can read these. A missing object delays the pod only if it is to be resolved, and the pod needs it.
   - name: objectSources

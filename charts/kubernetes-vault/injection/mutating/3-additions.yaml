@@ -31,12 +31,13 @@
         .map(mount, {'name': dyn(mount[0]), 'mountPath': dyn(mount[1]), 'readOnly': dyn(true)}))
   # A kubelet without the feature EnvFiles gives a fileKeyRef an empty value, and that of 1.34 keeps our quotes. Neither finds
   # this variable: see init/src/secrets/write_files/env_file.rs. A mount needs its value, so the container does not start there.
+  #
+  # It is the last line of the container's file, and so also shows that the file is complete. A webhook may keep only its first
+  # or its last definition, and then does the same to all others. These two are set only if no value is empty.
   - name: kubeletCheck
     expression: |-
       {
-        'variable': dyn({'name': dyn('VAULT_NEEDS_KUBELET_1_35'), 'valueFrom': dyn({
-          'fileKeyRef': {'volumeName': 'vault-env', 'path': 'kubelet', 'key': 'VAULT_NEEDS_KUBELET_1_35'}
-        })}),
+        'keys': dyn(['VAULT_NO_EMPTY_VALUE', 'VAULT_NEEDS_KUBELET_1_35', 'VAULT_NO_EMPTY_VALUE']),
         'mount': dyn({
           'name': dyn('vault-kubelet'), 'mountPath': dyn('/.vault-kubelet'), 'readOnly': dyn(true),
           'subPathExpr': dyn('$(VAULT_NEEDS_KUBELET_1_35)')
@@ -105,14 +106,14 @@
     expression: variables.credentials == 'token' && size(variables.tokenWriters) == 0
   # See containerPatches. A webhook may keep only one definition of a name, which DUPLICATE_VARIABLES then shows.
   - name: definesTwice
-    expression: variables.resolves && variables.keyRefs.exists(refs, refs.exists(ref, ref.object in variables.resolved))
+    expression: true in variables.checksKubelet
   # The init container decides what these variables and arguments need: init/src/secrets/plan/pod_texts.rs. They may have a
   # reference that stays text, or `$(NAME)` of a secret. Argo's variable only repeats the step.
   - name: textPattern
     expression: |-
       (variables.hasLiteralEnv ? [] :
         (variables.ignoresReferences ? [] : [r'\$\{vault:|vault(:|%3A)[0-9]*[A-Za-z_~]\S*(/|%2F)']) +
-        (variables.hasVariables || variables.definesTwice ? [r'\$\([A-Za-z_][\w.-]*\)'] : [])).join('|')
+        (variables.definesTwice ? [r'\$\([A-Za-z_][\w.-]*\)'] : [])).join('|')
   # No variable can have NUL, so it joins the texts of all containers to one list.
   - name: podTexts
     expression: |-
@@ -124,9 +125,9 @@
               !e.value.matches(r'^\s*vault:|\$\{vault:') && e.value.matches(variables.textPattern),
             c.name + ' variable ' + e.name + '\n' + e.value) +
           [variables.ownContainers[i].?command.orValue([]) + variables.ownContainers[i].?args.orValue([])].map(words,
-            words.transformList(j, word, (word.contains('vault') || word.contains('$(')) && word.matches(variables.textPattern),
-              c.name + (j > 0 && words[j - 1].startsWith('-') && words[j - 1].endsWith('c') &&
-                words.exists(k, shell, k < j && shell.matches('(^|/)(a|ba|da)?sh$')) ? ' script\n' : ' argument\n') + word))[0])
+            [words.transformList(j, word, (word.contains('vault') || word.contains('$(')) && word.matches(variables.textPattern),
+              c.name + ' argument ' + string(j) + '\n' + word)].map(arguments, size(arguments) == 0 ? [] :
+                [c.name + ' words\n' + words.map(word, word.matches(r'^\S{1,100}$') ? word : '_').join('\n')] + arguments)[0])[0])
       ).join('\x00')).join('\x00').split('\x00').filter(text, text != '')
   # The lines of vault-secret-env that name their container, and may hide a variable of its envFrom.
   - name: addedVariables
@@ -160,6 +161,7 @@
         ['SECRET_RESOLVE', variables.resolved.join(',')],
         ['POD_OBJECTS', size(variables.objects) > 0 ? variables.description.replace('$', '$$') : ''],
         ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
+        ['IN_STATEFUL_SET', 'statefulset.kubernetes.io/pod-name' in object.metadata.labels ? 'true' : ''],
         ['SETTINGS_FROM_LABEL', variables.hasSecrets ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
         ['UNRESOLVED_REFERENCES', variables.ignoresReferences && (variables.resolves || size(variables.podTexts) > 0) ? 'ignore' : ''],
@@ -304,11 +306,24 @@
           ]))
         }])
       ).map(own, [own, variables.container].transformMapEntry(i, part, part))
-  # For each container, its patches in order, each as [op, path, value]. A variable stays in its place, because $(NAME)
-  # only refers to earlier ones.
+  # For each container, the variables that get further definitions. Each has its index, and the key in our file.
+  #
+  # Up to 1.37, the kubelet takes an empty value for a missing key. So a reference becomes an optional fileKeyRef, with an empty
+  # text before it. The same fileKeyRef also comes first, for a webhook that keeps only the first definition. An optional
+  # reference has only one definition, so that the variable can stay unset.
   #
   # A key of a resolved object keeps its definition, and gets a second, optional one. The kubelet skips that if our file
   # cannot hold a plain value, so any such value arrives unchanged.
+  - name: repeated
+    expression: |-
+      variables.containers.transformList(i, c, !variables.checksKubelet[i] ? [] : [(
+          variables.references[i].map(e, !e.value.matches(r'\soptional'), [string(e.index), string(e.name)]) +
+          variables.keyRefs[i].map(ref, ref.object in variables.resolved, [string(ref.index), 'VAULT_KEY_' + string(ref.index)])
+        ).transformMapEntry(k, pair, {pair[0]: pair[1]})
+      ].map(keys, c.env.transformList(j, e, string(j) in keys,
+        {'index': dyn(j), 'name': dyn(e.name), 'key': dyn(keys[string(j)]), 'isReference': dyn(has(e.value))}))[0])
+  # For each container, its patches in order, each as [op, path, value]. A variable stays in its place, because $(NAME)
+  # only refers to earlier ones.
   - name: containerPatches
     expression: |-
       variables.containers.transformList(i, c,
@@ -316,30 +331,40 @@
         variables.addedEnv[i].transformList(j, e, [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({})]) +
         variables.references[i].map(e, [dyn('replace'), dyn(c.path + '/env/' + e.index), dyn({
           'name': dyn(e.name),
-          'valueFrom': dyn({'fileKeyRef': {'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)}})
+          'valueFrom': dyn({'fileKeyRef': {
+            'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn(e.name), 'optional': dyn(true)
+          }})
         })]) +
         variables.texts[i].map(e, [dyn('replace'), dyn(c.path + '/env/' + e.index), dyn({
           'name': string(e.name), 'value': e.parts.map(part, part.text).join('')
         })]) +
-        (!variables.resolves ? [] : variables.keyRefs[i].filter(ref, ref.object in variables.resolved)
-          .transformList(n, ref, [dyn('add'), dyn(c.path + '/env/' + string(ref.index + n + 1)), dyn({
-            'name': dyn(ref.name),
-            'valueFrom': dyn({'fileKeyRef': {
-              'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn('VAULT_KEY_' + string(ref.index)),
-              'optional': dyn(true)
-            }})
-          })])) +
-        variables.innerReferences[i].transformList(j, e, [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({
+        variables.repeated[i].transformList(n, e, [dyn('add'), dyn(c.path + '/env/' + string(e.index + n + 1)), dyn({
           'name': dyn(e.name),
-          'valueFrom': dyn({'fileKeyRef': {'volumeName': 'vault-env', 'path': string(c.name) + '.env', 'key': string(e.name)}})
+          'valueFrom': dyn({'fileKeyRef': {
+            'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn(e.key), 'optional': dyn(true)
+          }})
         })]) +
+        variables.repeated[i].transformList(n, e, e.isReference, [dyn(e.index + n + 1), e.name])
+          .transformList(n, pair, [dyn('add'), dyn(c.path + '/env/' + string(pair[0] + n)), dyn({'name': pair[1]})]) +
+        [variables.innerReferences[i].transformList(j, e, [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({
+          'name': dyn(e.name),
+          'valueFrom': dyn({'fileKeyRef': {
+            'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn(e.name), 'optional': dyn(true)
+          }})
+        })])].map(fromFile, fromFile + variables.innerReferences[i].transformList(j, e,
+          [dyn('add'), dyn(c.path + '/env/' + string(j)), dyn({'name': e.name})]) + fromFile)[0] +
         // A mounted Secret or ConfigMap is always read-only.
         c.mounts.transformList(j, m, m.name in variables.copies,
           [dyn('add'), dyn(c.path + '/volumeMounts/' + string(j) + '/readOnly'), dyn(true)]) +
         (size(c.mounts) == 0 && (size(variables.newMounts[i]) > 0 || variables.checksKubelet[i])
           ? [[dyn('add'), dyn(c.path + '/volumeMounts'), dyn([])]] : []) +
         variables.newMounts[i].map(mount, [dyn('add'), dyn(c.path + '/volumeMounts/-'), dyn(mount)]) +
-        (!variables.checksKubelet[i] ? [] : [
-          [dyn('add'), dyn(c.path + '/env/-'), variables.kubeletCheck.variable],
-          [dyn('add'), dyn(c.path + '/volumeMounts/-'), variables.kubeletCheck.mount]
-        ]))
+        (!variables.checksKubelet[i] ? [] :
+          variables.kubeletCheck.keys.map(key, [dyn('add'), dyn(c.path + '/env/-'), dyn({
+            'name': dyn('VAULT_NEEDS_KUBELET_1_35'),
+            'valueFrom': dyn({'fileKeyRef': {
+              'volumeName': dyn('vault-env'), 'path': dyn(c.name + '.env'), 'key': dyn(key),
+              'optional': dyn(key == 'VAULT_NO_EMPTY_VALUE')
+            }})
+          })]) +
+          [[dyn('add'), dyn(c.path + '/volumeMounts/-'), variables.kubeletCheck.mount]]))

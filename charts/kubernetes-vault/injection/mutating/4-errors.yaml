@@ -164,7 +164,7 @@
             : e.value.matches('#.*vault:.*#')
               ? 'has several references: inside a text, write each as ${vault:PATH#KEY}'
             : !e.value.matches(
-                r'^vault:[^\pZ\pC#?/]+/[^\pZ\pC#?]+(\?[^\pZ\pC#]+)?#[^\pZ\pC#]+([ \t]+(decode=base64|encode=\w+)){0,2}[ \t]*$')
+                r'^vault:[^\pZ\pC#?/]+/[^\pZ\pC#?]+(\?[^\pZ\pC#]+)?#[^\pZ\pC#]+([ \t]+(optional|decode=base64|encode=\w+)){0,3}[ \t]*$')
               ? 'is not a valid reference: write vault:PATH#KEY, such as vault:secret/shop/db#password. For text ' +
                 'that starts with "vault:", write "vault::"'
             : e.value.matches(r'\sencode=') && !e.value.matches(r'\sencode=(url|json|yaml|toml|xml|properties|ini|dotenv|shell|mysql|php|base64|none)\b')

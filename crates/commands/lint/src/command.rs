@@ -52,7 +52,10 @@ fn with_statements(mut report: Report, flags: &Flags) -> Report {
         let is_allowed =
             object.is_some_and(|object| flags.allow_unchecked.iter().any(|one| one.eq_ignore_ascii_case(&object)));
 
-        Some(if finding.severity.is_unchecked() && is_allowed { Severity::Advice } else { finding.severity })
+        let severity = if finding.severity.is_unchecked() && is_allowed { Severity::Advice } else { finding.severity };
+
+        // Such a place suits most values, so it matters only where a value already exists.
+        (flags.cluster || finding.code != message::DEPENDS_ON_VALUE).then_some(severity)
     });
 
     if let Some(store) = &flags.store {
@@ -88,6 +91,7 @@ pub(crate) fn read_and_lint(
         used,
         allowed_unread: &flags.allow_unread,
         without_references: &flags.no_references_in,
+        store: flags.store.as_ref(),
         lists_references: flags.lists_references(),
     };
 
@@ -139,6 +143,13 @@ impl<R: Read> Reader<R> {
     }
 
     fn read(&mut self, path: &Path) -> Result<Input, InputError> {
+        let (name, text) = self.read_text(path)?;
+
+        Ok(Input::new(&name, dialect::without_helm_notes(wire::byte_order_mark::strip(&text))))
+    }
+
+    /// Also returns the name for messages.
+    fn read_text(&mut self, path: &Path) -> Result<(String, Zeroizing<String>), InputError> {
         let is_stdin = path == Path::new("-");
         let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
         let failed = |cause| InputError::Read { file: name.clone(), cause };
@@ -160,9 +171,16 @@ impl<R: Read> Reader<R> {
             return Err(InputError::TooLarge);
         }
 
-        match str::from_utf8(&bytes).map(wire::byte_order_mark::strip) {
-            Ok(text) if !text.contains('\0') => Ok(Input::new(&name, dialect::without_helm_notes(text))),
-            _ => Err(InputError::NotText(name)),
+        if str::from_utf8(&bytes).is_ok_and(|text| !text.contains('\0')) {
+            let text = String::from_utf8(std::mem::take(&mut bytes)).expect("the bytes are UTF-8");
+            return Ok((name, text.into()));
         }
+
+        Err(InputError::NotText(name))
     }
+}
+
+/// Returns the text as the file has it.
+pub(crate) fn read_file(path: &Path) -> Result<Zeroizing<String>, InputError> {
+    Reader { stdin: None::<io::Empty>, bytes: 0 }.read_text(path).map(|(_, text)| text)
 }

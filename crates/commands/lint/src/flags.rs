@@ -27,7 +27,6 @@ const NOT_WITH_CLUSTER: &[&str] = &["files", "values", "existing", "fix", "polic
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug, Default)]
 #[command(group(ArgGroup::new("login").args(["approle", "role"]).requires("fix")))]
-#[command(group(ArgGroup::new("listing").args(["references", "policy"])))]
 #[command(mut_args = |argument| KubeconfigFlags::only_with(argument, "cluster", NOT_WITH_CLUSTER))]
 pub struct Flags {
     /// Manifests in YAML or JSON [default: standard input, which is also -].
@@ -58,8 +57,8 @@ pub struct Flags {
     /// Print the least Vault policy for the pods with this role. If it could lack a path, print nothing.
     #[arg(long, value_name = "ROLE", value_parser = role, conflicts_with_all = ["patches", "references"])]
     pub(crate) policy: Option<String>,
-    /// For --policy and --references: the mount that ~ stands for, as in the chart's installation.store.
-    #[arg(long, value_name = "MOUNT", requires = "listing")]
+    /// The KV store that ~ stands for, as in the chart's installation.store.
+    #[arg(long, value_name = "MOUNT")]
     pub(crate) store: Option<Store>,
     /// For --policy: the engine of a mount, which is kv2, kv1, pki or other [default: secret=kv2]. Can be repeated.
     #[arg(long = "mount", value_name = "MOUNT=ENGINE", value_parser = Mount::parse, requires = "policy")]

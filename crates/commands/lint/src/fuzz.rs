@@ -34,6 +34,7 @@ fn fixed_manifests_need_no_second_fix() {
             used: Budget::default(),
             allowed_unread: &[],
             without_references: &[],
+            store: None,
             lists_references: true,
         };
 

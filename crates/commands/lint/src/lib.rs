@@ -6,7 +6,7 @@
 //! | `object.rs`, `workload.rs`, `pod.rs`, `data.rs`, `values.rs` | what the manifests and a chart's values contain |
 //! | `policy/` | evaluates the admission policies for a pod |
 //! | `check/` | the findings, and the changes that would resolve them |
-//! | `fix/` | writes those changes into the manifests, or as patches |
+//! | `fix/` | writes those changes into the manifests, or as patches. It also writes the lines of `env-from` |
 //! | `message/`, `finding.rs`, `listing.rs` | the words of all findings, their formats, and the list of references |
 //! | `vault_policy.rs` | the Vault policy that those references need |
 //! | `flags.rs`, `command.rs`, `output.rs` | the command line, the files, and what is printed with which exit code |
@@ -42,6 +42,7 @@ mod workload;
 mod yaml;
 
 pub use self::command::run;
+pub use self::fix::all_keys::{AllKeysError, Updated, with_all_keys};
 pub use self::flags::{AFTER_HELP, Flags};
 pub use self::listing::{Row, Store, Unseen};
 pub use self::object::ObjectName;

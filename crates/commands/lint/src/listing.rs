@@ -26,6 +26,8 @@ pub struct Row {
     path: String,
     /// A reference to a whole secret has no key.
     pub key: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub optional: bool,
     parameters: BTreeMap<String, String>,
     #[serde(skip)]
     pub source: Source,
@@ -53,6 +55,12 @@ impl FromStr for Store {
     }
 }
 
+impl Store {
+    pub(crate) fn contains(&self, source: &Source) -> bool {
+        source.path.strip_prefix(self.0.trim_end_matches('/')).is_some_and(|name| name.starts_with('/'))
+    }
+}
+
 impl Unseen {
     pub fn is_in(&self, objects: &[String]) -> bool {
         objects.iter().any(|object| object.eq_ignore_ascii_case(&self.object))
@@ -60,7 +68,7 @@ impl Unseen {
 }
 
 impl Row {
-    pub(crate) fn new(object: &Object<'_>, pod: &Pod<'_>, source: &Source, key: Option<&str>) -> Self {
+    pub(crate) fn new(object: &Object<'_>, pod: &Pod<'_>, source: &Source, key: Option<&str>, optional: bool) -> Self {
         let (login, role) = pod.login().unzip();
         Self {
             workload: object.full_name(),
@@ -69,6 +77,7 @@ impl Row {
             role: role.map(shortened),
             path: full_path(source),
             key: key.map(str::to_owned),
+            optional,
             parameters: source.parameters.iter().cloned().collect(),
             source: source.clone(),
         }
@@ -89,7 +98,7 @@ impl Row {
             &self.service_account,
             self.role.as_deref().unwrap_or("-"),
             &format!("{}{version}", self.path),
-            self.key.as_deref().unwrap_or("*"),
+            &format!("{}{}", self.key.as_deref().unwrap_or("*"), if self.optional { " optional" } else { "" }),
         ]
         .map(shortened)
     }

@@ -33,6 +33,7 @@ pub(crate) struct Reference {
     pub(crate) key: String,
     pub(crate) encoding: Option<Encoding>,
     pub(crate) is_truststore: bool,
+    pub(crate) is_optional: bool,
     /// Why its encoding cannot work there, if the value is a file.
     pub(crate) misplaced: Option<Message>,
 }
@@ -51,6 +52,11 @@ impl Found {
 impl Reference {
     pub(crate) fn without_encoding(&self) -> String {
         Vec::from_iter(self.words.split(' ').filter(|word| !word.starts_with("encode="))).join(" ")
+    }
+
+    /// In braces, an optional reference gives an empty text.
+    pub(crate) fn may_be_unset(&self) -> bool {
+        self.is_optional && !self.has_braces
     }
 
     /// As a user gives it to a chart.
@@ -122,6 +128,7 @@ fn parse(line: usize, words: &str, position: Position, quotes: Quotes) -> Result
         key,
         encoding: options.encoding,
         is_truststore: options.is_truststore,
+        is_optional: options.is_optional,
         misplaced: misplaced
             .map(|error| message::unparsable(&error))
             .or_else(|| keeps_escapes.then(message::in_single_quotes)),

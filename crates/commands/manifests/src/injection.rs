@@ -51,6 +51,7 @@ pub(super) fn workloads(settings: &Settings) -> Value {
         ("loginsOff", r#"["vault-role"]"#.to_owned()),
         ("refuses", "true".to_owned()),
         ("restartsFor", "[]".to_owned()),
+        ("store", double_quoted("")),
         ("watched", watched(settings)),
     ];
     spec(WORKLOADS, &variables)

@@ -1,11 +1,12 @@
-//! The command `env-from`: a Secret with a reference for each key of a KV secret, and the lines for the pod.
+//! The command `env-from`: a reference for each key of a KV secret, as lines of a pod template or as a Secret.
+
+use std::path::{Path, PathBuf};
 
 use api_clients::vault::{Scope, Settings, Vault};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use lint::AllKeysError;
 use references::all_keys::{self, AllKeys};
-use references::line::REFERENCES_MAX;
 use references::pod::PREFIX;
-use references::variable::is_valid_name;
 use references::{Source, encode};
 use util::causes::with_causes;
 use util::output::{EXIT_FAILURE, EXIT_OK, EXIT_UNKNOWN, EXIT_USAGE, fail, print};
@@ -13,19 +14,20 @@ use util::print::printable;
 use verdicts::{Answers, State};
 
 pub const AFTER_HELP: &str = "\
-The Secret goes to standard output, and the pod's lines go to standard error.
+Without --filename or --name, it prints the annotations for a pod template.
 Your token needs the permission read on MOUNT/subkeys/PATH.
 
-Example:
+Examples:
+  kubernetes-vault env-from secret/shop/web -f deployment.yaml
   kubernetes-vault env-from secret/shop/db --name web-vault > secret.yaml
 
 Exit codes:
-  0  the Secret was printed
+  0  each key has its reference
   1  Vault has no such secret, or a key cannot be a variable
-  2  the command line or a setting is invalid
+  2  the command line, the file or a setting is invalid
   3  Vault does not show the keys";
 
-/// Kubernetes allows no longer name for a Secret, or for one of its keys.
+/// Kubernetes allows no longer name for a Secret.
 const NAME_BYTES_MAX: usize = 253;
 
 #[derive(clap::Args, Clone, PartialEq, Eq, Debug)]
@@ -33,9 +35,12 @@ pub struct Flags {
     /// The secret in a KV store of version 2, as in a reference.
     #[arg(value_name = "PATH", value_parser = source)]
     source: Source,
-    /// The name of the Secret.
-    #[arg(long, value_parser = secret_name)]
-    name: String,
+    /// Update this manifest in place: add a line for each new key, and remove the line of each key that is gone.
+    #[arg(short, long = "filename", value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// Print a Secret with this name, as for a chart's existingSecret. The pod's lines go to standard error.
+    #[arg(long, value_parser = secret_name, conflicts_with = "file")]
+    name: Option<String>,
     /// Leave this key out, such as one that is null or binary. Can be repeated.
     #[arg(long, value_name = "KEY")]
     except: Vec<String>,
@@ -55,13 +60,40 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
     let keys = util::runtime::block_on(keys_in_vault(flags));
     let keys = keys.unwrap_or_else(|error| Err(Failure { code: EXIT_UNKNOWN, message: error.to_string() }));
 
-    match keys.and_then(|keys| variables(keys, &wanted)) {
-        Ok(keys) => {
-            eprint!("{}", pod_lines(&flags.name, &wanted, &keys));
-            print(&secret(&flags.name, namespace, &wanted, &keys), EXIT_OK)
-        }
+    let output = keys.and_then(|keys| match (&flags.file, &flags.name) {
+        (Some(file), _) => update(file, &wanted, &keys),
+        (None, Some(name)) => variables(&keys, &wanted).map(|keys| {
+            eprint!("{}", pod_lines(name, &wanted, &keys));
+            secret(name, namespace, &wanted, &keys)
+        }),
+        (None, None) => variables(&keys, &wanted).map(|keys| annotations(&wanted, &keys)),
+    });
+
+    match output {
+        Ok(text) => print(&text, EXIT_OK),
         Err(Failure { code, message }) => fail(&printable(&format!("{}: {message}", flags.source)), code),
     }
+}
+
+/// Returns what has changed.
+fn update(file: &Path, wanted: &AllKeys, keys: &[String]) -> Result<String, Failure> {
+    let updated = lint::with_all_keys(file, wanted, keys).map_err(|error| {
+        let is_about_keys = matches!(error, AllKeysError::Keys(_) | AllKeysError::Defined(..));
+        Failure { code: if is_about_keys { EXIT_FAILURE } else { EXIT_USAGE }, message: error.to_string() }
+    })?;
+
+    if let Some(text) = &updated.text {
+        util::files::replace(file, text).map_err(|error| Failure {
+            code: EXIT_USAGE,
+            message: format!(
+                "cannot write {}: {}. Check the permissions of its directory.",
+                file.display(),
+                error.kind()
+            ),
+        })?;
+    }
+
+    Ok(updated.report.lines().map(|line| printable(line) + "\n").collect())
 }
 
 async fn keys_in_vault(flags: &Flags) -> Result<Vec<String>, Failure> {
@@ -87,35 +119,28 @@ async fn keys_in_vault(flags: &Flags) -> Result<Vec<String>, Failure> {
 }
 
 /// Returns the keys that become variables.
-fn variables(mut keys: Vec<String>, wanted: &AllKeys) -> Result<Vec<String>, Failure> {
-    keys.retain(|key| wanted.wants(key));
+fn variables<'a>(keys: &'a [String], wanted: &AllKeys) -> Result<Vec<&'a str>, Failure> {
+    let keys = Vec::from_iter(keys.iter().map(String::as_str).filter(|key| wanted.wants(key)));
 
-    let invalid = Vec::from_iter(keys.iter().filter(|key| !is_valid_name(key) || key.len() > NAME_BYTES_MAX));
-    let message = if keys.is_empty() {
-        "the secret has no key for a variable. Check the path.".to_owned()
-    } else if keys.len() > REFERENCES_MAX {
-        format!(
-            "the secret has {} keys, and a pod takes {REFERENCES_MAX} references. Use a file with format=env.",
-            keys.len()
-        )
-    } else if !invalid.is_empty() {
-        format!(
-            "these keys cannot be the names of variables: {invalid:?}. A name starts with a letter or _, and continues \
-             with letters, digits, _, . or -. Rename each, or leave it out with --except KEY."
-        )
-    } else {
-        return Ok(keys);
-    };
+    all_keys::check_keys(&keys, keys.len())
+        .map_err(|error| Failure { code: EXIT_FAILURE, message: error.to_string() })?;
+    Ok(keys)
+}
 
-    Err(Failure { code: EXIT_FAILURE, message })
+fn annotations(wanted: &AllKeys, keys: &[&str]) -> String {
+    let lines: String = keys.iter().flat_map(|key| ["  ".to_owned(), wanted.line(key), "\n".to_owned()]).collect();
+
+    format!("{}\n{PREFIX}secret-env: |\n{lines}", annotation(wanted))
 }
 
 /// It has `data`, because `kubectl apply` does not remove a key that `stringData` no longer has.
-fn secret(name: &str, namespace: Option<&str>, wanted: &AllKeys, keys: &[String]) -> String {
+fn secret(name: &str, namespace: Option<&str>, wanted: &AllKeys, keys: &[&str]) -> String {
     let mut text = format!("apiVersion: v1\nkind: Secret\nmetadata:\n  name: \"{name}\"\n");
     if let Some(namespace) = namespace {
         text += &format!("  namespace: \"{namespace}\"\n");
     }
+    // By this label, the API server refuses a workload that would read the references as text.
+    text += &format!("  labels:\n    {PREFIX}references: allowed\n");
     text += &format!("  annotations:\n    {}\ndata:\n", annotation(wanted));
 
     for key in keys {
@@ -125,7 +150,7 @@ fn secret(name: &str, namespace: Option<&str>, wanted: &AllKeys, keys: &[String]
     text
 }
 
-fn pod_lines(name: &str, wanted: &AllKeys, keys: &[String]) -> String {
+fn pod_lines(name: &str, wanted: &AllKeys, keys: &[&str]) -> String {
     let mut text = format!(
         "\
 # Add these lines to the pod template, which also needs our label.

@@ -62,6 +62,8 @@ pub enum Announcement {
     Oversight(Oversight),
     /// The text names the place, such as an object with a key and a line.
     FromPod(Warning, String),
+    /// The init container has failed. The text is the start of its own message.
+    StartFailed(String),
     /// A copy of a Secret or ConfigMap keeps its last text.
     EditRefused,
     /// Vault has returned an older version of a KV secret than the pod had.
@@ -121,7 +123,11 @@ impl Announcement {
             Self::FromPod(Warning::NoTokenFile, _) => "TokenFileNotWritten",
             Self::FromPod(Warning::PathConflict, _) => "SecretsPathConflict",
             Self::EditRefused | Self::FromPod(Warning::EditNotApplied, _) => "EditNotApplied",
-            Self::Oversight(_) | Self::FromPod(Warning::Ciphertext, _) => "ReferenceNotResolved",
+            Self::Oversight(Oversight::ReferenceInArguments(_)) | Self::FromPod(Warning::Ciphertext, _) => {
+                "ReferenceNotResolved"
+            }
+            Self::StartFailed(_) => "SecretsNotWritten",
+            Self::Oversight(Oversight::NoRoleId(_)) => "RoleIdMissing",
             Self::RolledBack => "SecretRolledBack",
             Self::RefreshFailed(_) | Self::ValueRefused(_) => "SecretRefreshFailed",
             Self::RefreshRecovered => "SecretRefreshRecovered",
@@ -164,7 +170,7 @@ impl Announcement {
             Self::NotProven(cause) => format!("The pod has not proven its identity: {} The controller sends nothing, and tries again.", sentences(cause)),
             Self::CallRefused(cause) => format!("A call for a new secret_id was refused: {}", sentences(cause)),
             Self::CallDelayed(cause) => format!("A call for a new secret_id cannot be served now: {} The pod calls again.", sentences(cause)),
-            Self::ReportRefused(cause) => format!("A report of keep was refused: {} Until one is accepted, the controller may not learn of a changed secret or a failure, so a rolling restart may not start.", sentences(cause)),
+            Self::ReportRefused(cause) => format!("A report of vault-keep was refused: {} Until one is accepted, the controller may not learn of a changed secret or a failure, so a rolling restart may not start.", sentences(cause)),
             Self::Impostor => "SECURITY: the process at this pod's address presents the token of another pod. The controller sends nothing, and tries again. Its log names the other pod.".into(),
             Self::ControllerRejected(cause) => format!("The init container does not trust the controller: {} The controller tries again.", sentences(cause)),
             Self::PushRefused(cause) => format!("The init container refused the push: {} The controller does not push to it again.", sentences(cause)),
@@ -181,14 +187,16 @@ impl Announcement {
             Self::Oversight(Oversight::ReferenceWithoutLabel(container)) => format!("The container {container} has a vault: reference in a variable, but this pod lacks the label pod.boostport.com/vault-approle or vault-role. So the reference stays text. Add the label to its pod template. If the application has stored that text as its password, change the password. If another program resolves the reference, add the annotation pod.boostport.com/vault-unresolved-references: ignore."),
             Self::Oversight(Oversight::ReferenceInArguments(container)) => format!("The container {container} has a vault: reference in its command or args, where it stays text. Put the reference into an environment variable, and write $(NAME) in its place."),
             Self::FromPod(warning, place) => warning.text(place),
-            Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of keep has the cause. Restart the pod to get the edit.".into(),
-            Self::RolledBack => "Vault has an older version of a KV secret than this pod had, as after a restored snapshot. The pod follows Vault, and the log of keep names the secret. If that value is outdated, write the current one again: see docs/recovery.md.".into(),
-            Self::RefreshFailed(failure) => format!("keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
-            Self::ValueRefused(refused) => format!("keep cannot refresh this pod's secrets: a new value cannot be written. {}", refused.text()),
-            Self::RefreshRecovered => "keep refreshes this pod's secrets again.".into(),
-            Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and keep has no new one. The log of keep has the cause.", time_left(*left)),
-            Self::ReplacedSecretExpiring(left) => format!("The application still has credentials that expire {}. keep has new ones, but they reach it only in a restart or a reload. Delete the pod if neither comes in time, and see docs/rotation.md.", time_left(*left)),
-            Self::SecretNotRenewed(left) => format!("A secret of this pod expires {}, and nothing renews it. If the pod runs that long, add the annotation pod.boostport.com/vault-on-change: restart, or keep (docs/rotation.md).", time_left(*left)),
+            Self::StartFailed(cause) => format!("The init container has failed, and kubectl describe pod shows its whole message: {cause}"),
+            Self::Oversight(Oversight::NoRoleId(role)) => format!("This namespace has no role_id for the AppRole {role}, so the init container cannot start. Correct the name in the label pod.boostport.com/vault-approle. If it is right, add the application to installation.applications, and run kubernetes-vault apply."),
+            Self::EditRefused => "A Secret or ConfigMap of this pod was edited, but the pod keeps its last text: the edit has a new or invalid reference, or cannot be written. The log of vault-keep has the cause. Restart the pod to get the edit.".into(),
+            Self::RolledBack => "Vault has an older version of a KV secret than this pod had, as after a restored snapshot. The pod follows Vault, and the log of vault-keep names the secret. If that value is outdated, write the current one again: see docs/recovery.md.".into(),
+            Self::RefreshFailed(failure) => format!("vault-keep cannot refresh this pod's secrets: {}", sentences(&refresh_problem(*failure))),
+            Self::ValueRefused(refused) => format!("vault-keep cannot refresh this pod's secrets: a new value cannot be written. {}", refused.text()),
+            Self::RefreshRecovered => "vault-keep refreshes this pod's secrets again.".into(),
+            Self::SecretExpiring(left) => format!("The token or a secret of this pod expires {}, and vault-keep has no new one. The log of vault-keep has the cause.", time_left(*left)),
+            Self::ReplacedSecretExpiring(left) => format!("The application still has credentials that expire {}. vault-keep has new ones, but they reach it only in a restart or a reload. Delete the pod if neither comes in time, and see docs/rotation.md.", time_left(*left)),
+            Self::SecretNotRenewed(left) => format!("A secret of this pod expires {}, and nothing renews it. If the pod runs that long, add the annotation pod.boostport.com/vault-on-change: restart, or vault-keep (docs/rotation.md).", time_left(*left)),
             Self::SecretOutlivesJob(left) => format!("A secret of this pod expires {}. Nothing renews it, and nothing revokes its lease when the pod finishes. The sidecar does both: add the annotation pod.boostport.com/vault-keep: \"true\" (docs/sidecar.md).", time_left(*left)),
             Self::Restarted(workload, None) => format!("The controller has restarted the {workload}, because a secret has changed."),
             Self::Restarted(workload, Some(left)) => format!("The controller has restarted the {workload}, because its credentials expire {}.", time_left(*left)),
@@ -250,7 +258,7 @@ pub fn refresh_problem(failure: Failure) -> Problem {
         // `Refused`. The enum is open only for programs outside of this workspace.
         _ => ("Vault refuses a secret, or has none at its path", "check the secret and the policy"),
     };
-    Problem::new(cause, format!("{remedy}; the log of keep has the details"))
+    Problem::new(cause, format!("{remedy}; the log of vault-keep has the details"))
 }
 
 /// For example "in 25 min".

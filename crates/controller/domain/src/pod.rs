@@ -44,7 +44,7 @@ pub struct Pod {
     pub oversight: Option<Oversight>,
 }
 
-/// Why a pod that no policy refuses gets a reference as text.
+/// Why a pod that no policy refuses gets no secrets, or a reference as text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Oversight {
     /// It has annotations for injection, and no label.
@@ -53,6 +53,8 @@ pub enum Oversight {
     ReferenceWithoutLabel(Arc<str>),
     /// In the command or the arguments of this container of a labelled pod.
     ReferenceInArguments(Arc<str>),
+    /// The kubelet cannot start the init container, because the namespace has no `role_id` for this AppRole.
+    NoRoleId(Arc<str>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -225,12 +227,25 @@ pub fn owner(pod: &Pod) -> String {
 impl Pod {
     /// The termination message of our init container, if it has succeeded.
     pub fn success_message(&self) -> Option<&str> {
-        let status = match &self.role_request {
-            Some(RoleRequest { target: Target::Init { status, .. }, .. }) => status,
-            _ => self.login.as_deref()?,
+        let ContainerState::Terminated(Termination { exit_code: 0, message, .. }) = &self.init_status()?.state else {
+            return None;
         };
-        let ContainerState::Terminated(Termination { exit_code: 0, message, .. }) = &status.state else { return None };
         message.as_deref()
+    }
+
+    /// The termination message of our init container, if its last finished run has failed.
+    pub fn failure_message(&self) -> Option<&str> {
+        let status = self.init_status()?;
+        let end = if let ContainerState::Terminated(end) = &status.state { end } else { status.last.as_ref()? };
+
+        end.message.as_deref().filter(|_| end.exit_code != 0)
+    }
+
+    fn init_status(&self) -> Option<&ContainerStatus> {
+        match &self.role_request {
+            Some(RoleRequest { target: Target::Init { status, .. }, .. }) => Some(status),
+            _ => self.login.as_deref(),
+        }
     }
 }
 

@@ -176,6 +176,12 @@ struct SlimContainerStatus {
 struct State {
     running: Option<Running>,
     terminated: Option<Terminated>,
+    waiting: Option<Waiting>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Waiting {
+    message: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -208,7 +214,7 @@ impl SlimPod {
         let Self { metadata, spec, status } = self;
         let spec = spec.unwrap_or_default();
         let status = status.unwrap_or_default();
-        let oversight = oversight(&metadata, &spec);
+        let oversight = oversight(&metadata, &spec).or_else(|| missing_role_id(&metadata, &status));
 
         let reference = PodRef {
             namespace: given(metadata.namespace).ok_or(NoIdentity("namespace"))?.into(),
@@ -257,6 +263,20 @@ fn oversight(metadata: &Metadata, spec: &Spec) -> Option<Oversight> {
     } else {
         first_container(Container::has_resolvable_variable).map(Oversight::ReferenceWithoutLabel)
     }
+}
+
+/// The policy takes the `role_id` from a ConfigMap whose key is the AppRole. These are the kubelet's two messages for it.
+fn missing_role_id(metadata: &Metadata, status: &Status) -> Option<Oversight> {
+    metadata.labels.as_ref()?.approle?;
+    let annotations = metadata.annotations.as_ref()?;
+    let (role, name) = annotations.role.as_deref().zip(annotations.container.as_deref())?;
+
+    let init = status.init_container_statuses.iter().flatten().find(|one| one.name == name)?;
+    let message = init.state.as_ref()?.waiting.as_ref()?.message.as_deref()?;
+    let is_missing = message.contains(&format!("couldn't find key {role} in ConfigMap"))
+        || message.starts_with("configmap ") && message.ends_with("role-ids\" not found");
+
+    is_missing.then(|| Oversight::NoRoleId(truncate(role, MAX_NAME_BYTES).into()))
 }
 
 fn given(text: Option<String>) -> Option<String> {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::REFERENCE;
+use crate::quotes::{Grammar, Quotes, REFERENCE, tokens};
 
 #[derive(Clone, Default)]
 pub(super) struct InString {
@@ -44,30 +44,33 @@ pub(super) fn find(text: &str, content: Range<usize>) -> BTreeMap<usize, InStrin
     let separators = separators(string);
 
     let mut found = BTreeMap::new();
-    let mut open = None;
-    let mut previous = ' ';
     // As in `${NAME:-...}` of a shell, or `${NAME:...}` of Spring.
     let mut is_default = false;
-    for (index, c) in string.char_indices() {
-        match c {
-            '"' | '\'' if open == Some(c) => open = None,
-            // An apostrophe follows a letter.
-            '"' | '\'' if open.is_none() && !previous.is_alphanumeric() && previous != REFERENCE => open = Some(c),
-            '{' if previous == '$' => is_default = true,
-            '}' => is_default = false,
-            REFERENCE => {
-                let quote = Some(previous).filter(|previous| matches!(previous, '"' | '\'')).or(open);
-                let is_setting = quote.is_none() && string[..index].trim_end_matches(' ').ends_with('=');
-                let mut separators = if is_setting { separators.clone() } else { String::new() };
-                if is_default {
-                    separators += "{}'";
-                }
+    for (kind, token) in tokens(string, 0..string.len(), Grammar::InString) {
+        let open = match kind.quotes() {
+            Quotes::Single => Some('\''),
+            Quotes::Double => Some('"'),
+            Quotes::None | Quotes::Unclear => None,
+        };
 
-                found.insert(content.start + index, InString { quote, separators });
+        for (index, c) in string[token.clone()].char_indices() {
+            let before = &string[..token.start + index];
+            match c {
+                '{' if before.ends_with('$') => is_default = true,
+                '}' => is_default = false,
+                REFERENCE => {
+                    let quote = before.chars().next_back().filter(|previous| matches!(previous, '"' | '\'')).or(open);
+                    let is_setting = quote.is_none() && before.trim_end_matches(' ').ends_with('=');
+                    let mut separators = if is_setting { separators.clone() } else { String::new() };
+                    if is_default {
+                        separators += "{}'";
+                    }
+
+                    found.insert(content.start + before.len(), InString { quote, separators });
+                }
+                _ => {}
             }
-            _ => {}
         }
-        previous = c;
     }
 
     found

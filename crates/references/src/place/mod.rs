@@ -4,50 +4,33 @@
 //!
 //! Must never happen: a reader gets another value than Vault holds, or a value that needs no escape gets one.
 
+mod characters;
+pub mod dotenv;
 mod formats;
 mod in_string;
-mod refusal;
+mod outcome;
+mod outline;
+mod remedy;
+mod span;
 mod syntax;
 #[cfg(test)]
 mod tests;
-mod tokens;
 mod unknown;
 mod url;
+mod yaml;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
-use zeroize::Zeroizing;
-
+use self::characters::{Edges, breaks_line, is_shell_word};
+pub use self::formats::Holder;
 use self::in_string::InString;
-pub use self::refusal::Refusal;
-use self::syntax::{Syntax, breaks_line, is_shell_word};
-use self::tokens::{Span, span_at};
+pub use self::outcome::{Refusal, Removed, Written};
+pub use self::outline::{Outline, Unfit};
+use self::syntax::Syntax;
+use self::unknown::Unknown;
 use self::url::UrlPart;
 use crate::encoding::{self, Encoding};
-use crate::text::Quotes;
-
-/// Stands for a reference in an [`Outline`]. No text with references has this character.
-const REFERENCE: char = '\0';
-
-/// What the application gets the text as.
-#[derive(Clone, Copy)]
-pub enum Holder<'a> {
-    /// `key`: that of the Secret or ConfigMap. A volume may give the file another `path`.
-    File {
-        path: &'a str,
-        key: &'a str,
-    },
-    Variable,
-}
-
-/// A text without its values. It has no `Debug`, because the text may have passwords in it.
-#[derive(Default)]
-pub struct Outline {
-    text: Zeroizing<String>,
-    /// Each reference has its offset, and the encoding that it names.
-    references: Vec<(usize, Option<Encoding>)>,
-}
+use crate::quotes::Quotes;
 
 #[derive(Clone)]
 pub struct Place {
@@ -62,85 +45,15 @@ pub struct Place {
     /// The string holds JSON, whose escapes come before those of the file.
     is_in_json: bool,
     is_in_file: bool,
-    is_in_yaml_file: bool,
-}
-
-/// The characters next to a reference in its string. There is none at the start or the end.
-#[derive(Clone, Copy, Default)]
-struct Edges {
-    before: Option<char>,
-    after: Option<char>,
-}
-
-pub struct Written<'a> {
-    pub bytes: Cow<'a, [u8]>,
-    /// The bytes have quotes of their own, so the quote on each side of the reference must go.
-    pub replaces_quotes: bool,
+    /// Each further line of the value needs the indentation of this block.
+    block: Option<yaml::Block>,
+    /// dotenv-expand may read the file, and the reference names no other reader.
+    may_be_expanded: bool,
 }
 
 /// Returns the format that the name or the first line of a text states.
 pub fn told_format(holder: Holder<'_>, text: &str) -> Option<Encoding> {
     formats::told_by(holder, text)
-}
-
-impl Edges {
-    fn is_whole(self) -> bool {
-        self.before.is_none() && self.after.is_none()
-    }
-}
-
-impl Outline {
-    pub fn push_text(&mut self, text: &str) {
-        self.text.push_str(text);
-    }
-
-    pub fn push_reference(&mut self, encoding: Option<Encoding>) {
-        self.references.push((self.text.len(), encoding));
-        self.text.push(REFERENCE);
-    }
-
-    /// Returns the place of each reference, in order.
-    pub fn places(&self, holder: Holder<'_>) -> Vec<Place> {
-        let text = self.text.as_str();
-        if text.chars().all(|c| c == REFERENCE || c.is_whitespace()) {
-            return self.references.iter().map(|(_, encoding)| Place::without_format(*encoding)).collect();
-        }
-
-        let told = formats::told_by(holder, text);
-        let is_one_string = matches!(holder, Holder::Variable) && !text.trim().contains('\n');
-        let fallback =
-            if is_one_string { vec![Span::new(text, 0..text.len(), Syntax::Plain)] } else { unknown::spans(text) };
-        let urls = url::parts(text);
-
-        let mut by_format = BTreeMap::new();
-        let mut places = Vec::new();
-        for &(offset, encoding) in &self.references {
-            let is_named = encoding.is_some_and(Encoding::is_format);
-            let format = if is_named { encoding } else { told };
-            // `json` also states that only the file's own quotes surround the value.
-            let is_named = is_named || encoding == Some(Encoding::Json);
-            let spans = by_format
-                .entry((format.map(Encoding::name), is_named))
-                .or_insert_with(|| format.map_or_default(|format| formats::spans(format, text, is_named)));
-
-            let known = span_at(spans, offset);
-            let span = known.or(span_at(&fallback, offset)).expect("each reference is in a span of the fallback");
-            let place = Place {
-                encoding,
-                format: known.and(format),
-                syntax: span.syntax_at(text, offset),
-                edges: span.edges_at(text, offset),
-                in_string: span.in_string_at(offset),
-                url: urls.get(&offset).copied(),
-                is_in_json: false,
-                is_in_file: matches!(holder, Holder::File { .. }),
-                is_in_yaml_file: told == Some(Encoding::Yaml),
-            };
-            places.push(place.with_its_encoding(holder, span.quotes));
-        }
-
-        places
-    }
 }
 
 impl Place {
@@ -154,7 +67,8 @@ impl Place {
             url: None,
             is_in_json: false,
             is_in_file: false,
-            is_in_yaml_file: false,
+            block: None,
+            may_be_expanded: false,
         }
     }
 
@@ -164,7 +78,7 @@ impl Place {
         let is_unknown = matches!(self.syntax, Syntax::Unknown(_) | Syntax::Comment);
 
         match encoding {
-            Encoding::None => return Self::without_format(self.encoding),
+            Encoding::None => return Self { block: self.block, ..Self::without_format(self.encoding) },
             Encoding::Url | Encoding::Base64 => {
                 self.in_string = InString::default();
                 self.url = self.url.filter(|_| encoding == Encoding::Base64);
@@ -177,7 +91,7 @@ impl Place {
             Encoding::Shell | Encoding::Mysql(_) if !self.is_in_file && quotes != Quotes::Single => {
                 self.syntax = Syntax::Escaped(encoding);
             }
-            Encoding::Shell if matches!(self.syntax, Syntax::Unknown(unknown) if unknown.is_in_here_document()) => {
+            Encoding::Shell if matches!(self.syntax, Syntax::Unknown(unknown) if unknown.is_in_here_document) => {
                 self.syntax = Syntax::HereDocument;
             }
             Encoding::Xml if matches!(self.syntax, Syntax::Cdata) => {}
@@ -206,7 +120,11 @@ impl Place {
         };
         match self.syntax {
             Syntax::Comment => self.syntax = Syntax::JsonString,
-            Syntax::Unknown(unknown) if reads_escapes && !is_script => self.syntax = unknown.with_json_escapes(),
+            Syntax::Unknown(unknown)
+                if reads_escapes && !is_script && (unknown.is_variable || unknown.is_in_here_document) =>
+            {
+                self.syntax = Syntax::Unknown(Unknown { has_json_escapes: true, ..unknown });
+            }
             Syntax::Unknown(_) if reads_escapes => self.syntax = Syntax::JsonString,
             Syntax::Unknown(_) if self.is_in_json => self.syntax = Syntax::Plain,
             _ => {}
@@ -217,6 +135,15 @@ impl Place {
 
     /// `encoded` is the value after [`Encoding::apply`].
     pub fn write<'a>(&self, encoded: &'a [u8]) -> Result<Written<'a>, Refusal> {
+        let written = self.write_in(self.url, encoded)?;
+
+        match (&self.block, str::from_utf8(&written.bytes)) {
+            (Some(block), Ok(text)) if block.is_ended_by(text) => Ok(Written::only(block.indented(text))),
+            _ => Ok(written),
+        }
+    }
+
+    fn write_in<'a>(&self, url: Option<UrlPart>, encoded: &'a [u8]) -> Result<Written<'a>, Refusal> {
         let has_its_escapes = match self.syntax {
             Syntax::Whole => true,
             Syntax::Escaped(encoding) => self.encoding == Some(encoding),
@@ -224,12 +151,12 @@ impl Place {
             Syntax::JsonString => self.encoding == Some(Encoding::Json),
             _ => false,
         };
-        if has_its_escapes && self.url.is_none() && self.in_string.is_empty() && !self.is_in_json {
-            return Ok(Written { bytes: encoded.into(), replaces_quotes: false });
+        if has_its_escapes && url.is_none() && self.in_string.is_empty() && !self.is_in_json {
+            return Ok(Written { bytes: encoded.into(), removed: Removed::Nothing });
         }
 
         let value = self.encoding.map_or(encoded.into(), |encoding| encoding.without_escapes(encoded));
-        let Some(url) = self.url else { return self.write_text(&value) };
+        let Some(url) = url else { return self.write_text(&value) };
 
         // A URL allows characters such as `$`, which the text around it may not.
         self.write_text(&url.write(&value)?).or_else(|refusal| self.write_text(&url.encode(&value).ok_or(refusal)?))
@@ -250,17 +177,26 @@ impl Place {
             return Syntax::Plain.write(&text, self.edges);
         }
 
-        self.syntax.write(&text, self.edges)
+        let written = self.syntax.write(&text, self.edges)?;
+        let with_next = || format!("{text}{}", String::from_iter(self.edges.after));
+        if self.may_be_expanded && dotenv::is_expanded(&with_next()) {
+            return Err(Refusal::DotenvReader);
+        }
+
+        Ok(written)
     }
 
     /// Whether the place reads this value as it is. For `$(NAME)`, the kubelet escapes nothing.
     pub fn keeps(&self, value: &[u8]) -> bool {
         // A pattern that matches no file stays, as in `psql $(URL)`.
         if matches!(self.syntax, Syntax::Shell(Quotes::None)) {
-            return self.keeps_in_url(value) && str::from_utf8(value).is_ok_and(is_shell_word);
+            let ends_word = |edge: Option<char>| edge.is_none_or(|c| c.is_whitespace() || ";&|<>()".contains(c));
+            let is_lost = value.is_empty() && ends_word(self.edges.before) && ends_word(self.edges.after);
+            return !is_lost && self.keeps_in_url(value) && str::from_utf8(value).is_ok_and(is_shell_word);
         }
 
-        self.write(value).is_ok_and(|written| *written.bytes == *value)
+        let is_same = |written: Written<'_>| *written.bytes == *value && written.removed == Removed::Nothing;
+        self.keeps_in_url(value) && self.write_in(None, value).is_ok_and(is_same)
     }
 
     /// Whether the place reads each value as it is.
@@ -269,12 +205,17 @@ impl Place {
     }
 
     pub fn keeps_in_url(&self, value: &[u8]) -> bool {
-        self.url.is_none_or(|url| url.write(value).is_ok_and(|written| *written == *value))
+        self.url.is_none_or(|url| url.allows(value))
     }
 
     /// Whether the place is a part of a URL that needs percent-encoding, which the reference does not name.
     pub fn is_in_url(&self) -> bool {
-        self.url.is_some_and(UrlPart::encodes_all)
+        self.url.is_some_and(UrlPart::needs_encoding)
+    }
+
+    /// Whether that part is a user, a password or a parameter.
+    pub fn is_url_credential(&self) -> bool {
+        self.url.is_some_and(UrlPart::is_credential)
     }
 
     /// The encoding that the file's name and this place tell, if the reference names none.
@@ -288,14 +229,24 @@ impl Place {
             matches!(self.syntax, Syntax::Shell(Quotes::None | Quotes::Single) | Syntax::Mysql(Quotes::None))
                 && !self.edges.is_whole();
 
-        self.format
-            .filter(|_| self.encoding.is_none() && !is_unclear && !is_split && !matches!(self.syntax, Syntax::Comment))
+        // `encode=dotenv` would state that the reader expands nothing, which only the user knows.
+        let is_open = is_unclear || is_split || self.may_be_expanded || matches!(self.syntax, Syntax::Comment);
+        self.format.filter(|_| self.encoding.is_none() && !is_open)
+    }
+
+    /// Why an unusual value could be refused here, although the place suits most.
+    pub fn rare_refusal(&self) -> Option<Refusal> {
+        if self.is_url_credential() {
+            return Some(Refusal::MaybeEncoded);
+        }
+
+        (self.may_be_expanded && !self.is_in_url()).then_some(Refusal::DotenvReader)
     }
 
     /// Why a later value could be refused here, if the author of the text can prevent that.
     pub fn risk(&self) -> Option<Refusal> {
         if self.is_in_url() {
-            return None;
+            return self.url.is_some_and(UrlPart::has_unknown_reader).then_some(Refusal::UrlReader);
         }
 
         match self.syntax {

@@ -2,14 +2,12 @@
 
 use serde::de::IgnoredAny;
 
-use super::formats::yaml;
+use super::characters::{Edges, breaks_line, is_shell_word};
+use super::outcome::{Refusal, Removed, Written};
 use super::unknown::Unknown;
-use super::{Edges, Refusal, Written};
+use super::{dotenv, yaml};
 use crate::encoding::{Encoding, EncodingError, json, mysql, properties, shell, xml};
-use crate::text::Quotes;
-
-/// A 64-bit integer and a float both keep this many digits.
-const DIGITS_MAX: usize = 15;
+use crate::quotes::Quotes;
 
 #[derive(Clone)]
 pub(super) enum Syntax {
@@ -35,11 +33,7 @@ pub(super) enum Syntax {
     /// In quotes that span lines.
     YamlFolded(Quotes),
     /// A line of a block that has only references.
-    YamlBlock {
-        indent: usize,
-        keeps_lines: bool,
-        keeps_last_break: bool,
-    },
+    YamlBlock(yaml::Block),
     Xml(Quotes),
     Cdata,
     /// After the separator of a properties file.
@@ -64,12 +58,7 @@ impl Syntax {
             Self::Comment => as_it_is(stays_in_comment(value)),
             Self::HereDocument => (!value.contains(['"', '\n'])).then(|| shell(value)),
             Self::Unknown(unknown) => Some(unknown.write(value, edges).ok_or(Refusal::UnknownFormat)?),
-            Self::Escaped(encoding) => {
-                return Ok(Written {
-                    bytes: encoding.apply(value.as_bytes())?.to_vec().into(),
-                    replaces_quotes: false,
-                });
-            }
+            Self::Escaped(encoding) => return Ok(Written::only(encoding.apply(value.as_bytes())?.to_vec())),
 
             Self::JsonString => Some(json(value)),
             Self::JsonValue => as_it_is(is_json_value(value)).or_else(|| Some(in_double_quotes())),
@@ -83,9 +72,7 @@ impl Syntax {
             Self::YamlFolded(Quotes::Single) => return Self::YamlSingle.write(value, edges),
             Self::YamlFolded(_) => Some(json(value)),
             Self::TomlLongLiteral => as_it_is(stays_in_long_literal(value)),
-            Self::YamlBlock { indent, keeps_lines, keeps_last_break } => {
-                yaml::in_block(value, indent, keeps_lines, keeps_last_break)
-            }
+            Self::YamlBlock(ref block) => return block.write(value).ok_or(Refusal::Format),
 
             Self::Xml(quotes) if stays_in_xml(value, quotes, edges) => as_it_is(true),
             Self::Xml(_) => Some(xml(value)?),
@@ -96,31 +83,15 @@ impl Syntax {
             Self::Shell(_) | Self::Mysql(_) if value.contains('\0') => return Err(EncodingError::Nul.into()),
             Self::Shell(quotes) => Some(in_shell(value, quotes, edges)),
             Self::Mysql(quotes) => in_mysql(value, quotes, edges),
-            Self::Dotenv(quotes) if stays_in_dotenv(value, quotes) => as_it_is(true),
+            Self::Dotenv(quotes) if dotenv::holds(value, quotes) => as_it_is(true),
             Self::Dotenv(Quotes::None) => quoted_for_dotenv(value).filter(|_| edges.is_whole()),
             Self::Dotenv(_) => return in_other_quotes(quoted_for_dotenv(value), edges),
             Self::Ini(quotes) => as_it_is(stays_in_ini(value, quotes)),
             Self::Php(quotes) => Some(in_php(value, quotes)),
         };
 
-        Ok(Written { bytes: text.ok_or(Refusal::Format)?.into_bytes().into(), replaces_quotes: false })
+        Ok(Written::only(text.ok_or(Refusal::Format)?))
     }
-}
-
-/// Whether some format ends a line at this character, or refuses it.
-pub(super) fn breaks_line(c: char) -> bool {
-    c.is_control() && c != '\t' || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
-}
-
-/// Whether a parser reads a number or a Boolean, and prints it as the same text. A port must not become a string.
-pub(super) fn is_number_or_flag(value: &str) -> bool {
-    let is_short = value.bytes().filter(u8::is_ascii_digit).count() <= DIGITS_MAX;
-    // Below this, programs print an exponent.
-    let is_plain = |number: f64| number.is_finite() && (number.abs() >= 0.001 || value == "0");
-    let is_printed_so = |number: f64| number.to_string() == value || format!("{number:?}") == value;
-    let is_number = value.parse::<f64>().is_ok_and(|number| is_plain(number) && is_printed_so(number));
-
-    matches!(value, "true" | "false") || is_short && is_number
 }
 
 /// A place without quotes is meant for a number, a Boolean, a list or an object.
@@ -134,7 +105,7 @@ fn is_json_value(value: &str) -> bool {
 fn in_other_quotes(text: Option<String>, edges: Edges) -> Result<Written<'static>, Refusal> {
     let text = text.filter(|_| edges.is_whole()).ok_or(Refusal::Format)?;
 
-    Ok(Written { bytes: text.into_bytes().into(), replaces_quotes: true })
+    Ok(Written { removed: Removed::Quotes, ..Written::only(text) })
 }
 
 fn stays_in_comment(value: &str) -> bool {
@@ -165,19 +136,6 @@ fn stays_in_properties(value: &str) -> bool {
     !value.starts_with(' ') && value.chars().all(|c| c == ' ' || c.is_ascii_graphic() && c != '\\')
 }
 
-/// Whether bash may read a home directory or a list, as in `~` or `{a,b}`. It also does that after `export`.
-pub(super) fn has_home_or_list(value: &str) -> bool {
-    let in_braces = value.split_once('{').and_then(|(_, rest)| rest.rsplit_once('}'));
-    let is_list = in_braces.is_some_and(|(items, _)| items.contains(',') || items.contains(".."));
-
-    is_list || value.starts_with('~') || value.contains(":~") || value.contains("=~")
-}
-
-pub(super) fn is_shell_word(value: &str) -> bool {
-    !has_home_or_list(value)
-        && !value.contains(|c: char| c.is_whitespace() || c.is_control() || "\"'\\#$;&|<>()`".contains(c))
-}
-
 fn in_shell(value: &str, quotes: Quotes, edges: Edges) -> String {
     // An empty word is no argument, and a shell expands patterns in all words but assignments.
     let is_expanded = value.is_empty() || value.contains(['*', '?', '[', '{', '}']);
@@ -204,25 +162,8 @@ fn in_mysql(value: &str, quotes: Quotes, edges: Edges) -> Option<String> {
     edges.is_whole().then(|| format!("\"{}\"", mysql(value, Quotes::Double)))
 }
 
-/// The libraries for dotenv have no escape in common. They and a shell agree only on these values.
-fn stays_in_dotenv(value: &str, quotes: Quotes) -> bool {
-    if value.contains(|c| breaks_line(c) && c != '\n') || value.contains("${") {
-        return false;
-    }
-
-    match quotes {
-        Quotes::Single => !value.contains('\'') && !value.contains(r"\\") && !value.ends_with('\\'),
-        Quotes::Double => !value.contains(['"', '\\', '$', '`']),
-        Quotes::None | Quotes::Unclear => is_shell_word(value),
-    }
-}
-
 fn quoted_for_dotenv(value: &str) -> Option<String> {
-    let (_, quote) = [(Quotes::Single, '\''), (Quotes::Double, '"')]
-        .into_iter()
-        .find(|(quotes, _)| stays_in_dotenv(value, *quotes))?;
-
-    Some(format!("{quote}{value}{quote}"))
+    dotenv::quote_for(value).map(|quote| format!("{quote}{value}{quote}"))
 }
 
 /// INI has no escapes. Some of its parsers cut a value at a comment, remove its quotes, or expand names in it.

@@ -4,8 +4,8 @@ use super::*;
 
 const PASSWORD: &str = r#"k3$X"y/9#z\"#;
 
-/// `name` is that of a file, or empty for a variable. `encoding` may be empty.
-fn places(name: &str, text: &str, encoding: &str) -> Vec<Place> {
+/// `encoding` may be empty.
+fn outline(text: &str, encoding: &str) -> Outline {
     let mut outline = Outline::default();
     for (index, piece) in text.split('R').enumerate() {
         if index > 0 {
@@ -14,7 +14,16 @@ fn places(name: &str, text: &str, encoding: &str) -> Vec<Place> {
         outline.push_text(piece);
     }
 
-    outline.places(if name.is_empty() { Holder::Variable } else { Holder::File { path: name, key: "key" } })
+    outline
+}
+
+/// `name` is that of a file, or empty for a variable.
+fn holder(name: &str) -> Holder<'_> {
+    if name.is_empty() { Holder::Variable } else { Holder::File { path: name, key: "key" } }
+}
+
+fn places(name: &str, text: &str, encoding: &str) -> Vec<Place> {
+    outline(text, encoding).places(holder(name))
 }
 
 /// Returns what the only reference becomes. `<>` marks a result that replaces the quotes around it.
@@ -23,7 +32,7 @@ fn written(name: &str, text: &str, encoding: &str, value: &str) -> Result<String
     let written = places(name, text, encoding)[0].write(&encoded)?;
 
     let text = String::from_utf8(written.bytes.into_owned()).unwrap();
-    Ok(if written.replaces_quotes { format!("<{text}>") } else { text })
+    Ok(if written.removed == Removed::Quotes { format!("<{text}>") } else { text })
 }
 
 #[test]
@@ -53,7 +62,8 @@ fn name_of_a_file_tells_its_escapes() {
         ("a.properties", "a=R", "é\\", r"\u00e9\\"),
         ("my.cnf", "[client]\npassword=R", "a#b", "\"a#b\""),
         ("my.cnf", "[client]\npassword=R", "à", "\"à\""),
-        (".env", "A=R", "a$b", "'a$b'"),
+        (".env", "A=R", "a b$", "'a b$'"),
+        (".env", "A=R", "it's", "\"it's\""),
         ("a.env", "A=\"R\"", "a$b", "<'a$b'>"),
         ("a.php", "<?php $a = 'R';", "it's\\", r"it\'s\\"),
         ("a.php", "<?php $a = \"R\";", "$a", r"\$a"),
@@ -66,6 +76,11 @@ fn name_of_a_file_tells_its_escapes() {
 fn yaml_keeps_a_port_and_quotes_other_types() {
     for value in ["5432", "0", "-1", "0.5", "true", "1.2.3", "0day", "no-reply", "12ab"] {
         assert_eq!(written("a.yaml", "a: R", "yaml", value).unwrap(), value);
+    }
+
+    // Ruby reads a symbol and two numbers.
+    for value in [":k3", "1,000", "0x1,F"] {
+        assert_eq!(written("a.yaml", "a: R", "", value).unwrap(), format!("\"{value}\""));
     }
 
     for value in
@@ -128,8 +143,9 @@ fn right_value_stays_byte_for_byte() {
         ("", "postgres://R", "a:b@c/d?e=f#g"),
         ("", "postgres://R/shop", "a:b@[::1]:5432,c:5432"),
         ("", "postgres://R@db", "a:b"),
-        ("", "postgres://a:R@db", "k3%2FXy%2B9z%3D"),
-        ("", "postgres://a:R@db", "k3$Xy+9z=:!"),
+        ("", "postgres://a:R@db", "k3-Xy_9z.~"),
+        ("", "mysql://a:R@tcp(db)/shop", "k3$Xy9z=:!"),
+        ("", "https://a/R/c", "b%2Fc"),
         ("", "https://a/R", "b/c"),
         ("", "https://a/R", "b/c?d=e&f=g"),
         ("", "https://a/b?R", "c=d&e=f%2B"),
@@ -143,7 +159,11 @@ fn right_value_stays_byte_for_byte() {
 fn part_of_a_url_is_encoded() {
     for (name, text, encoding, value, expected) in [
         ("", "postgres://a:R@db/shop", "", "k3/Xy+9z=", "k3%2FXy%2B9z%3D"),
+        ("", "mongodb://a:R@db", "", "k3+Xy9zQ", "k3%2BXy9zQ"),
+        ("", "amqp://a:R@db", "", "k3$&;=:!*(,)", "k3%24%26%3B%3D%3A%21%2A%28%2C%29"),
+        ("", "postgres://R@db", "", "a:b/c+:", "a:b%2Fc%2B%3A"),
         ("", "postgres://a:R@db/shop", "", "50%41", "50%2541"),
+        ("", "postgres://a:R@db/shop", "none", "k3%2F", "k3%2F"),
         ("", "postgres://R:b@db", "", "a:b", "a%3Ab"),
         ("", "https://a/R/c", "", "b/c?d", "b/c%3Fd"),
         ("", "jdbc:postgresql://a/b?password=R", "", "a+b&c", "a%2Bb%26c"),
@@ -152,8 +172,8 @@ fn part_of_a_url_is_encoded() {
         ("", "redis://:R@db", "url", "a/%2F", "a%2F%252F"),
         ("a.sh", "A=redis://:\"R\"@db\n", "shell", "a/b", "a%2Fb"),
         (".env", "A=redis://:R@db\n", "", "~a", "%7Ea"),
+        (".env", "A=redis://:R@db\n", "", "a$b", "a%24b"),
         ("a.conf", "url=redis://:R@db\n", "", "a$b", "a%24b"),
-        ("a.conf", "url=redis://:R@db\n", "", "a$%2F", "a%24%2F"),
         ("a.conf", "url: \"redis://:R@db\"\n", "json", PASSWORD, "k3%24X%22y%2F9%23z%5C"),
     ] {
         assert_eq!(written(name, text, encoding, value).as_deref(), Ok(expected), "{text}");
@@ -163,10 +183,14 @@ fn part_of_a_url_is_encoded() {
 #[test]
 fn doubt_in_a_url_or_a_string_is_refused() {
     for (name, text, value, expected) in [
-        ("", "postgres://R@db", "a:b/c", Refusal::Url),
+        ("", "postgres://a:R@db", "k3%2F", Refusal::MaybeEncoded),
+        ("", "https://a/?b=R", "k3%2F", Refusal::MaybeEncoded),
+        ("", "mysql://a:R@tcp(db)/shop", "a@b", Refusal::UrlReader),
+        (".env", "A=R", "k3$Xy9z", Refusal::DotenvReader),
+        (".env.local", "A='Rb'", "k3$", Refusal::DotenvReader),
         ("", "https://R/a", "b#c", Refusal::Url),
         ("", "https://a/R", "b/../c#", Refusal::Url),
-        ("", "jdbc:mariadb://a/b?password=R", "a&b", Refusal::Url),
+        ("", "jdbc:mariadb://a/b?password=R", "a&b", Refusal::UrlReader),
         ("", "Server=a;Password=R", "a;b", Refusal::InString),
         ("", "host=a password=R", "a b", Refusal::InString),
         ("", "password=R host=a", "", Refusal::InString),
@@ -222,26 +246,48 @@ fn named_format_wins_over_the_files_name() {
     }
 }
 
+/// Returns the whole text.
+fn filled(name: &str, text: &str, encoding: &str, value: &str) -> Result<String, Refusal> {
+    let encoded = Encoding::parse(encoding).unwrap_or(Encoding::None).apply(value.as_bytes())?;
+    let filled = outline(text, encoding).fill(holder(name), std::iter::repeat(&encoded[..]), usize::MAX);
+
+    Ok(String::from_utf8(filled.map_err(|unfit| unfit.refusal)?.to_vec()).unwrap())
+}
+
+#[test]
+fn block_of_yaml_keeps_the_last_line_break() {
+    for (name, text, expected) in [
+        ("a.yaml", "a: |-\n  R\nb: c\n", "a: |\n  one\n  two\n  \nb: c\n"),
+        ("config", "a: |-\n  R\nb: c\n", "a: |\n  one\n  two\n  \nb: c\n"),
+        ("a.yaml", "a: |-\n  b: |-\n    R\n", "a: |\n  b: |\n    one\n    two\n    \n"),
+        ("a.yaml", "a: |-\n  b: |-\n    R\n  c: d\n", "a: |-\n  b: |\n    one\n    two\n    \n  c: d\n"),
+    ] {
+        assert_eq!(filled(name, text, "", "one\ntwo\n").as_deref(), Ok(expected), "{name}: {text}");
+    }
+
+    assert_eq!(filled("a.yaml", "a: |\n  R\nb: c\n", "", "").unwrap(), "a: |\n  \nb: c\n");
+    assert_eq!(filled("a.yaml", "a: |-\n  R\n", "", "one\ntwo").unwrap(), "a: |-\n  one\n  two\n");
+}
+
 #[test]
 fn remedy_has_the_line_to_write() {
     let place = &places("a.conf", "A=R", "")[0];
+    let remedy = place.remedy(&place.risk().unwrap(), "kv/a#k");
 
-    assert_eq!(
-        place.remedy(&place.risk().unwrap(), "kv/a#k"),
-        "For the escapes of shell, write ${vault:kv/a#k encode=shell}. Other encodings that may fit are dotenv, \
-         properties, toml. If the application reads the bytes as they are, write ${vault:kv/a#k encode=none}"
-    );
+    assert!(remedy.starts_with("If a shell reads the text, write ${vault:kv/a#k encode=shell}. "), "{remedy}");
 }
 
 #[test]
 fn remedy_fits_its_place() {
     for (name, text, value, expected) in [
         ("a.sh", "cat <<EOF\na='R'\nEOF\n", "$b", "Assign the reference to a variable before"),
-        ("a.yaml", "a: |\n  b: R\n  c: d", "#b", "For the escapes of json"),
-        ("", "jdbc:mariadb://a/b?password=R", "a^b", "The reader of such a URL may not decode it"),
+        ("a.yaml", "a: |\n  b: R\n  c: d", "#b", "If the block holds YAML"),
+        ("", "jdbc:mariadb://a/b?password=R", "a^b", "If the application decodes the URL"),
+        ("grafana.ini", "[security]\na = R\n", "k3#X", "If Grafana reads the text"),
     ] {
         let refusal = written(name, text, "", value).unwrap_err();
-        assert!(places(name, text, "")[0].remedy(&refusal, "kv/a#k").starts_with(expected), "{text}");
+        let remedy = places(name, text, "")[0].remedy(&refusal, "kv/a#k");
+        assert!(remedy.starts_with(expected), "{text}: {remedy}");
     }
 
     assert_eq!(written("a.sh", "cat <<EOF\na=\"R\"\nEOF\n", "shell", "$b").unwrap(), "\\$b");
@@ -273,6 +319,7 @@ fn no_encoding_is_told_that_would_split_a_text() {
 
 mod fuzz {
     use super::*;
+    use crate::quotes::REFERENCE;
 
     #[test]
     fn each_text_has_places() {

@@ -2,14 +2,10 @@
 //!
 //! The common formats are shell, YAML, JSON, TOML, INI, properties, XML, dotenv, PHP and the options of MySQL.
 
-use super::formats::yaml;
-use super::syntax::{Syntax, breaks_line, has_home_or_list};
-use super::tokens::{Grammar, Kind, Span, here_document, lines, tokens};
-use super::{Edges, REFERENCE};
+use super::characters::{Edges, breaks_line, has_home_or_list};
+use super::yaml;
 use crate::encoding::{json, shell};
-use crate::text::Quotes;
-
-const GRAMMAR: Grammar = Grammar { comments: &[("#", "\n"), ("// ", "\n")], has_escapes_in_single_quotes: false };
+use crate::quotes::Quotes;
 
 /// Outside of quotes, each of these starts a comment, an expansion, a command or a tag.
 const SPECIAL: &str = "#$;&|<>()`";
@@ -19,134 +15,37 @@ const PATTERNS: &str = "*?[]{}";
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Unknown {
-    quotes: Quotes,
-    is_in_markup: bool,
+    pub(super) quotes: Quotes,
+    pub(super) is_in_markup: bool,
     /// Python's INI parser expands `%`.
-    is_in_section: bool,
+    pub(super) is_in_section: bool,
     /// The line has a list or a mapping in brackets.
-    is_in_brackets: bool,
+    pub(super) is_in_brackets: bool,
     /// The line starts with `NAME=`.
-    is_assigned: bool,
+    pub(super) is_assigned: bool,
     /// The line starts with `NAME="`, in capitals, as for a shell or dotenv.
-    is_variable: bool,
+    pub(super) is_variable: bool,
     /// A shell expands the text of this here-document.
-    is_in_here_document: bool,
+    pub(super) is_in_here_document: bool,
     /// An earlier line has opened double quotes.
-    is_in_open_quotes: bool,
+    pub(super) is_in_open_quotes: bool,
     /// The line runs `printf`, which reads `%`.
-    has_printf: bool,
+    pub(super) has_printf: bool,
     /// The line runs `sed`, which reads `&` and its delimiter.
-    has_sed: bool,
+    pub(super) has_sed: bool,
     /// The reference names the escapes of JSON, and a shell reads only some of them.
-    has_json_escapes: bool,
+    pub(super) has_json_escapes: bool,
     /// The line has a key or an item, or is the value of the key above it.
-    is_in_yaml: bool,
-    starts_scalar: bool,
-    ends_scalar: bool,
-    is_whole_word: bool,
-}
-
-/// Each line is read alone, because an apostrophe in one must not change the quotes of all others.
-pub(super) fn spans(text: &str) -> Vec<Span> {
-    let is_markup = wire::byte_order_mark::strip(text).trim_start().starts_with('<');
-    let mut is_in_section = false;
-    let mut open_document = None;
-    let mut previous = "";
-    let mut has_open_quotes = false;
-
-    let mut spans = Vec::new();
-    for (start, line) in lines(text) {
-        is_in_section |= line.starts_with('[') && line.trim_end().ends_with(']');
-        let follows_key = std::mem::replace(&mut previous, line).ends_with(':') && line.trim().len() == 1;
-
-        let is_in_here_document = matches!(open_document, Some((_, true)));
-        open_document = match open_document {
-            Some((word, _)) => open_document.filter(|_| line.trim().trim_end_matches(';') != word),
-            None => here_document(line),
-        };
-
-        let is_in_open_quotes = has_open_quotes;
-        if !line.trim_start().starts_with('#') || is_in_open_quotes {
-            has_open_quotes ^= (line.matches('"').count() - line.matches("\\\"").count()) % 2 == 1;
-        }
-        if !line.contains(REFERENCE) {
-            continue;
-        }
-
-        let of_line = Unknown {
-            is_in_markup: is_markup || line.contains('<'),
-            is_in_section,
-            is_in_brackets: line.contains(['[', '{']),
-            is_assigned: is_assignment(line),
-            is_variable: is_variable(line),
-            is_in_here_document,
-            is_in_open_quotes,
-            has_printf: runs(line, "printf"),
-            has_sed: runs(line, "sed"),
-            is_in_yaml: follows_key
-                || line.contains(": ")
-                || line.ends_with(':')
-                || line.trim_start().starts_with("- "),
-            ..Unknown::default()
-        };
-        for (kind, content) in tokens(text, start..start + line.len(), GRAMMAR) {
-            spans.push(match kind {
-                Kind::Comment if !of_line.is_expanded() => Span::of_words(content, Syntax::Comment),
-                Kind::Comment | Kind::Bare => Span::of_words(content, Syntax::Unknown(of_line)),
-                Kind::Quoted(Quotes::Double) if is_in_command(&text[content.clone()]) => {
-                    Span::of_words(content, Syntax::Unknown(Unknown { is_assigned: false, ..of_line }))
-                }
-                Kind::Quoted(quotes) | Kind::Long(quotes) => {
-                    Span::new(text, content, Syntax::Unknown(Unknown { quotes, ..of_line })).within(quotes)
-                }
-            });
-        }
-    }
-
-    spans
-}
-
-pub(super) fn runs(line: &str, program: &str) -> bool {
-    line.split(|c: char| c.is_whitespace() || "|;&(".contains(c)).any(|word| word == program)
-}
-
-/// Whether the line is `NAME=VALUE`, with one word as its value.
-fn is_assignment(line: &str) -> bool {
-    let Some((name, value)) = line.trim().trim_start_matches("export ").split_once('=') else { return false };
-    let value = value.split(" #").next().unwrap_or_default();
-
-    !name.trim_end().contains([' ', ':']) && !value.trim().contains(' ')
-}
-
-fn is_variable(line: &str) -> bool {
-    let Some((name, _)) = line.trim().trim_start_matches("export ").split_once("=\"") else { return false };
-
-    line.trim_start().starts_with("export ")
-        || name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
-}
-
-/// Whether a reference of the string is in `$(...)`, where the quotes around the string do not count.
-fn is_in_command(string: &str) -> bool {
-    string.split("$(").skip(1).any(|rest| rest.split(')').next().is_some_and(|command| command.contains(REFERENCE)))
+    pub(super) is_in_yaml: bool,
+    pub(super) starts_scalar: bool,
+    pub(super) ends_scalar: bool,
+    pub(super) is_whole_word: bool,
 }
 
 impl Unknown {
     /// Whether a shell expands `$` here, whatever quotes the line itself has.
-    fn is_expanded(self) -> bool {
+    pub(super) fn is_expanded(self) -> bool {
         self.is_in_here_document || self.is_in_open_quotes
-    }
-
-    pub(super) fn is_in_here_document(self) -> bool {
-        self.is_in_here_document
-    }
-
-    /// Returns the syntax for `encode=json` in quotes.
-    pub(super) fn with_json_escapes(self) -> Syntax {
-        if self.is_variable || self.is_in_here_document {
-            return Syntax::Unknown(Self { has_json_escapes: true, ..self });
-        }
-
-        Syntax::JsonString
     }
 
     /// Adds what the text next to one reference says.
@@ -227,22 +126,5 @@ impl Unknown {
             after: edges.after.filter(|_| !self.ends_scalar),
         };
         !self.is_in_yaml || yaml::holds_plain(value, yaml_edges, self.is_in_brackets)
-    }
-
-    /// The encodings that may fit, with the most likely one first.
-    ///
-    /// `is_in_block`: `encode=yaml` would name the file around the block.
-    pub(super) fn choices(self, is_in_block: bool) -> &'static [&'static str] {
-        match self.quotes {
-            Quotes::None if self.is_in_yaml && is_in_block => &["json", "properties"],
-            Quotes::Double if is_in_block => &["json", "shell", "xml"],
-            _ if self.is_in_markup => &["xml", "php", "shell"],
-            Quotes::Double if self.is_assigned => &["shell", "toml", "dotenv", "mysql", "ini", "php", "json"],
-            Quotes::Double => &["json", "yaml", "shell", "toml", "php"],
-            _ if self.is_in_yaml => &["yaml", "properties"],
-            _ if self.is_in_section => &["ini", "mysql", "toml"],
-            Quotes::Single => &["shell", "php", "dotenv", "toml"],
-            _ => &["shell", "dotenv", "properties", "toml"],
-        }
     }
 }

@@ -1,12 +1,16 @@
-//! The parts of a URL in a text. A value that is valid in its part stays, so a host, a path or an encoded value works.
+//! The parts of a URL in a text.
+//!
+//! A user or a password keeps only unreserved characters, because drivers disagree about all others. Many read `+` as a
+//! space. In any other part a valid value stays, so a reference can stand for a host or a path.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode;
 
-use super::{REFERENCE, Refusal};
+use super::outcome::Refusal;
 use crate::encoding::url;
+use crate::quotes::REFERENCE;
 
 /// RFC 3986 allows these in each part. `'` is left out, because no variable can hold it.
 const COMMON: &[u8] = b"-._~!$()*,=";
@@ -17,13 +21,18 @@ const LITERAL_SCHEMES: [&str; 5] = ["file", "gs", "s3", "s3a", "unix"];
 /// Of the JDBC drivers, these decode their URL.
 const DECODING_DRIVERS: [&str; 2] = ["jdbc:mysql", "jdbc:postgresql"];
 
+/// Go's driver for MySQL decodes no password, and some programs decode it before they call the driver.
+const GO_ADDRESSES: [&str; 2] = ["@tcp(", "@unix("];
+
 /// A shell removes these quotes around a reference, so the URL goes on after them. `encode=shell` adds them.
 const IN_SHELL_QUOTES: [&str; 3] = ["\"\0\"", "'\"\0\"'", "'\0'"];
 
 #[derive(Clone, Copy)]
 pub(super) struct UrlPart {
     part: Part,
-    pub(super) is_decoded: bool,
+    is_decoded: bool,
+    /// Only some readers decode the user and the password.
+    is_go_address: bool,
     /// Nothing follows the reference, so its value may be the rest of the URL.
     is_last: bool,
 }
@@ -58,8 +67,10 @@ pub(super) fn parts(text: &str) -> BTreeMap<usize, UrlPart> {
         earlier = start + "://".len();
         let rest = &text[earlier..starts.peek().copied().unwrap_or(text.len())];
         let rest = rest[..url_length(rest)].trim_end_matches(['"', '\'']);
+        let is_go_address = GO_ADDRESSES.iter().any(|start| rest.contains(start));
         for (index, part) in references_in(rest) {
-            found.insert(earlier + index, UrlPart { part, is_decoded, is_last: index + 1 == rest.len() });
+            let is_last = index + 1 == rest.len();
+            found.insert(earlier + index, UrlPart { part, is_decoded, is_go_address, is_last });
         }
     }
 
@@ -111,38 +122,68 @@ fn references_in(rest: &str) -> Vec<(usize, Part)> {
 }
 
 impl UrlPart {
-    /// Whether each value can be written.
-    pub(super) fn encodes_all(self) -> bool {
+    /// Whether the part is one value, which its reader decodes.
+    pub(super) fn needs_encoding(self) -> bool {
         self.is_decoded && !matches!(self.part, Part::Host | Part::Query)
     }
 
+    /// Whether a password may stand here.
+    pub(super) fn is_credential(self) -> bool {
+        self.is_decoded && (self.is_user_info() || self.part == Part::Parameter)
+    }
+
+    pub(super) fn has_unknown_reader(self) -> bool {
+        self.is_go_address && self.is_user_info()
+    }
+
+    fn is_user_info(self) -> bool {
+        matches!(self.part, Part::UserInfo | Part::User | Part::Password)
+    }
+
     pub(super) fn write(self, value: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
-        if self.keeps(value) {
+        if self.is_credential() && is_encoded(value) {
+            return Err(Refusal::MaybeEncoded);
+        }
+
+        let is_unreserved = |byte: &u8| byte.is_ascii_alphanumeric() || b"-._~".contains(byte);
+        let stays = if self.has_unknown_reader() {
+            self.allows(value) && !value.contains(&b'+')
+        } else if self.is_decoded && self.is_user_info() {
+            value.iter().all(|byte| is_unreserved(byte) || *byte == b':' && self.part == Part::UserInfo)
+        } else {
+            self.allows(value)
+        };
+        if stays {
             return Ok(value.into());
         }
 
-        self.encode(value).map(Cow::Owned).ok_or(Refusal::Url)
+        let refusal = if self.is_decoded && !self.has_unknown_reader() { Refusal::Url } else { Refusal::UrlReader };
+        self.encode(value).map(Cow::Owned).ok_or(refusal)
     }
 
-    /// `None` if a character of the value may be meant as a delimiter.
+    /// `None` if a character of the value may be meant as a delimiter, or if the reader may not decode it.
     pub(super) fn encode(self, value: &[u8]) -> Option<Vec<u8>> {
-        let may_have_password = self.part == Part::UserInfo && value.contains(&b':');
         // Clients remove these segments, even with percent-encoding.
         let has_dots =
             self.part == Part::Path && value.split(|byte| *byte == b'/').any(|name| matches!(name, b"." | b".."));
-        if !self.encodes_all() || may_have_password || has_dots || self.has_query(value) {
+        if !self.needs_encoding() || self.has_unknown_reader() || has_dots || self.has_query(value) {
             return None;
         }
 
         let decoded =
-            if is_encoded(value) && self.keeps(value) { percent_decode(value).collect() } else { value.to_vec() };
-        let segments: Vec<String> = decoded.split(|byte| *byte == b'/' && self.part == Part::Path).map(url).collect();
+            if is_encoded(value) && self.allows(value) { percent_decode(value).collect() } else { value.to_vec() };
+        let encoded = match self.part {
+            Part::Path => Vec::from_iter(decoded.split(|byte| *byte == b'/').map(url)).join("/"),
+            Part::UserInfo => Vec::from_iter(decoded.splitn(2, |byte| *byte == b':').map(url)).join(":"),
+            _ => url(&decoded),
+        };
 
         // A shell may expand `~`.
-        Some(segments.join("/").replace('~', "%7E").into_bytes())
+        Some(encoded.replace('~', "%7E").into_bytes())
     }
 
-    fn keeps(self, value: &[u8]) -> bool {
+    /// Whether the value is valid in this part as it is.
+    pub(super) fn allows(self, value: &[u8]) -> bool {
         let is_encoded = is_encoded(value);
         let more: &[u8] = match self.part {
             Part::User => b"&+;",

@@ -31,12 +31,15 @@ impl SourceInPod<'_> {
     pub(super) fn of_added_keys(&self, secret: &Secret) -> Option<Verdict> {
         let wanted = self.pod.all_keys.iter().flatten().find(|wanted| is_same(&wanted.source, self.source))?;
         let Content::Present { version, keys } = &self.answer.content else { return None };
+        if self.in_vault(Some(secret)).is_err() {
+            return None;
+        }
         let Some(keys) = keys.as_ref().and_then(|keys| keys.as_object()) else {
             return Some(Verdict::new(State::Unknown, "Vault does not show the secret's keys", Advice::SubkeysRule));
         };
 
-        let in_objects = secret.keys.iter().map(String::as_str);
-        let read: BTreeSet<&str> = self.references().flat_map(Line::needed_keys).chain(in_objects).collect();
+        let in_objects = secret.keys.iter().chain(&secret.optional_keys).map(String::as_str);
+        let read: BTreeSet<&str> = self.references().flat_map(Line::keys).chain(in_objects).collect();
         let is_unread = |key: &&String| !read.contains(key.as_str()) && wanted.wants(key);
         let mut lacking = keys.keys().filter(is_unread).filter(|key| !self.pod.variables.replace(key, &read));
 

@@ -1,5 +1,6 @@
 //! The verdicts for one pod. Each check may object to a secret, and the worst objection counts.
 
+mod absent;
 mod all_keys;
 mod hand_written;
 mod unseen;
@@ -45,7 +46,12 @@ impl Pod {
             if !in_pod.is_other_vault(secret) {
                 verdict.vault_version = answer.newest_version;
             }
-            verdicts.push(verdict.about(&source));
+
+            // A new key and an old value need different steps, so neither may hide the other.
+            let of_new_keys = secret.filter(|_| self.has_summary()).and_then(|secret| in_pod.of_added_keys(secret));
+            let (version, vault_version) = (verdict.version, verdict.vault_version);
+            verdicts.extend((of_new_keys.is_none() || !verdict.is_proven()).then(|| verdict.about(&source)));
+            verdicts.extend(of_new_keys.map(|verdict| Verdict { version, vault_version, ..verdict }.about(&source)));
         }
 
         verdicts.extend(self.of_other_sources(selection, answers, times));
@@ -192,9 +198,6 @@ impl SourceInPod<'_> {
 
         all.extend(secret.changes.iter().filter_map(|change| self.by_containers(secret, change, latest)));
         all.extend(expired_certificate(secret.origin.certificate_expires_seconds, self.times.now_seconds));
-        if in_vault.is_ok() {
-            all.extend(self.of_added_keys(secret));
-        }
 
         let is_renewed = self.has_sidecar && secret.failure.is_none() && !secret.is_held_back;
         let of_older_values = all.iter().filter_map(|verdict| verdict.final_expiry_seconds);
@@ -210,7 +213,11 @@ impl SourceInPod<'_> {
 
     fn without_evidence(&self, at_start: Option<&Secret>) -> Verdict {
         match (self.in_vault(at_start), &self.pod.evidence) {
-            (Err(verdict), _) if verdict.state == State::Missing => verdict,
+            (Err(verdict), _)
+                if verdict.state == State::Missing && !self.declared.is_optional(self.source, at_start) =>
+            {
+                verdict
+            }
             // The pod would get that version once it has a node.
             (_, Evidence::NoNode) if self.source.version().is_some() => self.answer.by_pin(self.source),
             _ => self.pod.lack_of_evidence(),
@@ -228,12 +235,14 @@ impl SourceInPod<'_> {
             _ => false,
         };
 
-        secret.keys.is_empty() && self.references().next().is_some() && self.references().all(is_gone)
+        let is_in_object = !secret.keys.is_empty() || !secret.optional_keys.is_empty();
+        !is_in_object && self.references().next().is_some() && self.references().all(is_gone)
     }
 
     fn in_vault(&self, secret: Option<&Secret>) -> Result<Version, Verdict> {
         let in_objects = secret.into_iter().flat_map(|secret| &secret.keys).map(String::as_str);
-        let found = self.answer.content.version_with(self.references().flat_map(Line::needed_keys).chain(in_objects));
+        let needed = self.references().filter(|line| !line.options.is_optional).flat_map(Line::keys);
+        let found = self.answer.content.version_with(needed.chain(in_objects));
         let origin = secret.map(|secret| &secret.origin);
         // No two Vaults write the same secret in the same microsecond.
         let has_same_version =
@@ -260,6 +269,7 @@ impl SourceInPod<'_> {
             (Kind::Versioned | Kind::Unknown, _) => {
                 Verdict::new(State::Unknown, "the sidecar does not know the version in its files", self.update(secret))
             }
+            (Kind::Absent, _) => self.of_absent(secret, in_vault),
             (Kind::Unversioned, _) => self.of_unversioned(secret),
             (Kind::StaticRole, _) => self.of_static_role(secret),
             (Kind::Lease | Kind::Certificate | Kind::Expiring, _) => self.of_credentials(secret),
@@ -299,17 +309,25 @@ impl SourceInPod<'_> {
                 let detail = format!("{}, but {why}", has_older(name, Some(own.number), Some(*latest)));
                 Verdict::new(State::Outdated, detail, advice)
             }
-            // The sidecar will soon know whether a value differs. A new label would then restart the alert's wait.
-            Ok(latest) if advice != Advice::Restart && !self.pod.has_long_refresh_interval => {
-                Verdict::new(State::Outdated, has_older(name, Some(own.number), Some(*latest)), advice)
+            Ok(latest) => self.of_other_version(has_older(name, Some(own.number), Some(*latest)), advice),
+            Err(verdict) if verdict.state == State::Missing && self.declared.is_optional(self.source, Some(secret)) => {
+                self.of_other_version(format!("{name} has version {}, but {}", own.number, verdict.detail), advice)
             }
-            Ok(latest) => Verdict::other_version(has_older(name, Some(own.number), Some(*latest)), advice),
             Err(verdict) if verdict.state == State::Missing => verdict.clone(),
             Err(verdict) => Verdict {
                 detail: format!("{name} has version {}, but {}", own.number, verdict.detail),
                 ..verdict.clone()
             },
         }
+    }
+
+    fn of_other_version(&self, detail: String, advice: Advice) -> Verdict {
+        // The sidecar will soon know whether a value differs. A new label would then restart the alert's wait.
+        if advice != Advice::Restart && !self.pod.has_long_refresh_interval {
+            return Verdict::new(State::Outdated, detail, advice);
+        }
+
+        Verdict::other_version(detail, advice)
     }
 
     /// Judges what the containers have got of a place that has changed.

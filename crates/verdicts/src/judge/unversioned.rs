@@ -89,7 +89,7 @@ impl SourceInPod<'_> {
         // A refresh replaces no valid certificate or token, and does not notice that an issuer is revoked.
         let advice = match secret.origin.kind {
             _ if !self.has_sidecar || secret.origin.read_seconds.is_none() => Advice::RestartAfterTime,
-            Kind::Unversioned | Kind::StaticRole => Advice::RefreshAfterTime,
+            Kind::Unversioned | Kind::StaticRole | Kind::Absent => Advice::RefreshAfterTime,
             Kind::Lease if !self.source.looks_issued() => Advice::ReplaceLease,
             _ => Advice::RestartAfterTime,
         };

@@ -20,13 +20,21 @@ fn key_that_the_pod_lacks_is_reported() {
     for (lines, version, expected) in [
         ("", 1, (Current, "")),
         ("secret/db", 1, (Outdated, "the pod lacks the key PORT of version 1, and 1 more")),
-        // A restart would bring the version, but not the key.
-        ("secret/db except=PORT", 2, (Outdated, "the pod lacks the key new%20key of version 2")),
         ("secret/db except=PORT except=new%20key", 1, (Current, "")),
     ] {
         let verdict = verdict(&wanting(lines), "", with_keys(version, keys()));
         assert_eq!((verdict.state, verdict.detail.as_str()), expected);
     }
+}
+
+#[test]
+fn new_key_does_not_hide_an_old_value() {
+    let answers = answers("secret/db", with_keys(2, Some(json!({"k": null, "user": null, "PORT": null}))));
+    let found = verdicts(&wanting("secret/db"), "", &Selection::default(), &answers, None);
+
+    let details = Vec::from_iter(found.iter().map(|verdict| verdict.detail.as_str()));
+    assert!(details.len() == 2 && details.contains(&"the pod lacks the key PORT of version 2"), "{details:?}");
+    assert!(details.iter().any(|detail| detail.ends_with("has version 1, and Vault has 2")), "{details:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod all_keys;
 mod hand_written;
+mod optional;
 mod pairs;
 mod proof;
 mod selection;
@@ -262,6 +263,15 @@ fn failures_of_both_containers_are_reported() {
         pod["status"][list][index]["state"] = json!({"terminated": {"exitCode": 10}});
         assert_eq!(state(&pod, &line(&kv(2))), Failing);
     }
+}
+
+#[test]
+fn failed_start_shows_each_cause() {
+    let mut pod = pod("secret: Cannot write A: no key. Add it. Cannot write B: too long. Change it.");
+    pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = json!(10);
+
+    let detail = verdict(&pod, "", present(2, 2, "k")).detail;
+    assert!(detail.ends_with("exited with 10: Cannot write A: no key. Cannot write B: too long"), "{detail}");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn only_the_newest_pin_is_proven() {
         assert_eq!((verdict.state, verdict.detail.as_str()), (if number == 2 { Current } else { Unproven }, detail));
         assert_eq!((verdict.version, verdict.vault_version), (Some(number), Some(2)));
 
-        let in_release = of_release(&references::parse(&source).unwrap().source, Some("k"), &answers);
+        let in_release = of_release(&references::parse(&source).unwrap().source, Some("k"), false, &answers);
         assert!(matches!(in_release, ReleaseCheck::Checked(same) if same == verdict));
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::Status;
 
-fn refreshable() -> Value {
+pub(super) fn refreshable() -> Value {
     let field = json!({"fieldPath": "metadata.annotations['pod.boostport.com/vault-refresh']"});
     let source = json!({"downwardAPI": {"items": [{"path": "refresh", "fieldRef": field}]}});
 
@@ -21,7 +21,7 @@ fn with_log(object: &Value, secrets: &[Value]) -> Pod {
     pod
 }
 
-fn refresh(object: &Value, secrets: &[Value], answers: &Answers) -> Option<String> {
+pub(super) fn refresh(object: &Value, secrets: &[Value], answers: &Answers) -> Option<String> {
     with_log(object, secrets).wanted_refresh(&Selection::default(), answers)
 }
 

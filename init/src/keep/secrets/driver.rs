@@ -181,7 +181,11 @@ impl SecretDriver {
                 let event = SecretEvent::Read(source, outcome(self.leases.register(lifetime)));
                 let version_change = match version {
                     Some(version) => self.record_version(source, version),
-                    None if has_new_values => VersionChange::Newer,
+                    None if has_new_values => {
+                        // An optional secret may be deleted, and come back with the same version.
+                        self.versions.remove(&self.shared.plan.sources[source].to_string());
+                        VersionChange::Newer
+                    }
                     None => VersionChange::None,
                 };
                 Finished {

@@ -73,7 +73,8 @@ impl Shared {
         let source = &self.plan.sources[id];
         let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
         let token = &request.token.0;
-        let read = read_vault::read(&mut vault, token, source, &self.mounts[id], &self.budget, request.deadline).await;
+        let read =
+            read_vault::read(&mut vault, token, &self.plan, id, &self.mounts[id], &self.budget, request.deadline).await;
         let (mut values, lifetime, _reservation) = read.map_err(|error| {
             log::error(&format!("{} The last files stay.", error.text));
             error.vault.as_ref().map_or(Answer::Refused, classify)

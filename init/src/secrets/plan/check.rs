@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use references::description::Key;
+use references::env_file::fallback_refusal;
 use references::line::Target;
 use references::text::{self, Unresolved};
 use references::uses::{Place, Use};
 use references::{STORE_VARIABLE, Source};
+use zeroize::Zeroizing;
 
 use super::objects::PodObjects;
 use super::{OPT_OUT, Plan};
@@ -19,6 +21,8 @@ use crate::variables::Get;
 /// How many places a message shows, and how many bytes of variables, so that it fits into an Event.
 const PLACES_MAX: usize = 3;
 const VARIABLES_BYTES_MAX: usize = 400;
+
+type Content = Zeroizing<Vec<u8>>;
 
 struct Finding<'a> {
     used: &'a Use,
@@ -75,17 +79,43 @@ fn hidden_reference(
     container: &str,
     name: &str,
 ) -> Result<Option<(String, Source, String)>, ExitError> {
+    let Some((key, value)) = from_env_from(pod, container, name)? else { return Ok(None) };
+
+    Ok(match text::first_unresolved(&text::searchable(&value)) {
+        Some((_, Unresolved::WholeValue(source, in_secret))) => Some((key.origin(), source, in_secret)),
+        _ => None,
+    })
+}
+
+/// The kubelet skips an optional variable without a value, so `envFrom` shows through. Returns the `CONTAINER/NAME` of
+/// each that would then get a plain value, and fails if one would get a reference.
+pub(super) fn optional_variables(pod: &PodObjects, plan: &Plan) -> Result<BTreeSet<String>, ExitError> {
+    let mut with_default = BTreeSet::new();
+
+    for entry in plan.entries.iter().filter(|entry| entry.options.is_optional) {
+        let Target::Variable { container, name } = &entry.target else { continue };
+        let Some((key, value)) = from_env_from(pod, container, name)? else { continue };
+
+        let is_checked = !pod.ignores_references || pod.is_named(&key.object);
+        if is_checked && text::first_unresolved(&text::searchable(&value)).is_some() {
+            refuse(Some(format!("{}.", fallback_refusal(name, &key.origin()))))?;
+        }
+        with_default.extend((!value.is_empty()).then(|| format!("{container}/{name}")));
+    }
+
+    Ok(with_default)
+}
+
+/// Returns the key and the value that `envFrom` would give this variable.
+fn from_env_from(pod: &PodObjects, container: &str, name: &str) -> Result<Option<(Key, Content)>, ExitError> {
     let containers = pod.description.containers.iter().filter(|one| one.name == container);
 
     for env_from in containers.flat_map(|one| &one.env_from).rev() {
         let Some(key) = name.strip_prefix(&env_from.prefix) else { continue };
         let key = Key { object: env_from.object.clone(), name: key.to_owned(), is_optional: true };
-        let Some(value) = pod.value(&key)? else { continue };
-
-        return Ok(match text::first_unresolved(&text::searchable(&value)) {
-            Some((_, Unresolved::WholeValue(source, in_secret))) => Some((key.origin(), source, in_secret)),
-            _ => None,
-        });
+        if let Some(value) = pod.value(&key)? {
+            return Ok(Some((key, value)));
+        }
     }
 
     Ok(None)

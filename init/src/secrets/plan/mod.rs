@@ -22,13 +22,14 @@ pub(super) use references::entries::Entry;
 use references::line::{self, Line, LineError, REFERENCES_MAX, Target, TargetParser};
 use references::{Source, encode};
 
+pub(crate) use self::objects::Duplicates;
 use self::objects::PodObjects;
 use self::pod_texts::VariablePlaces;
 use self::readers::Readers;
 pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot};
 use self::template::{Resolved, Template};
-use crate::exit::{self, Cause, ExitError, STATEFUL_SET_ADVICE};
+use crate::exit::{self, Cause, ExitError};
 use crate::variables::{self, Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
@@ -64,6 +65,10 @@ pub(crate) struct Plan {
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
     pub(super) variable_places: VariablePlaces,
+    /// `envFrom` has a value for these optional variables. Only the init container reads that.
+    pub(super) with_default: BTreeSet<String>,
+    /// `None` with manual injection.
+    pub(super) duplicates: Option<Duplicates>,
     /// `None` without SECRET_RESOLVE.
     pub(crate) resolved: Option<Resolved>,
     pub(super) files_path: PathBuf,
@@ -81,6 +86,10 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
         pod_texts::check(&texts)?;
         check::unnamed_objects(objects)?;
         check::added_variables(objects, &plan, get)?;
+    }
+
+    if let Some(objects) = &objects {
+        plan.with_default = check::optional_variables(objects, &plan)?;
     }
 
     if get("SECRET_RESOLVE").is_some() {
@@ -116,6 +125,8 @@ impl Plan {
             entries: Vec::new(),
             descriptions: BTreeMap::new(),
             variable_places: VariablePlaces::default(),
+            with_default: BTreeSet::new(),
+            duplicates: Duplicates::read(get),
             resolved: None,
             files_path: path("SECRETS_PATH", SECRETS_PATH),
             env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
@@ -138,7 +149,7 @@ impl Plan {
             return Ok(plan);
         }
 
-        Err(invalid(format!("{} {STATEFUL_SET_ADVICE}", exit::join_errors(&errors))))
+        Err(invalid(exit::join_errors(&errors)))
     }
 
     fn add_line(&mut self, text: &str, target: TargetParser, get: Get<'_>) -> Result<(), LineError> {
@@ -184,6 +195,11 @@ impl Plan {
         let described = self.descriptions.iter().find(|(index, _)| self.entries[**index] == *entry);
 
         described.map_or_else(|| entry.target.to_string(), |(_, description)| description.clone())
+    }
+
+    /// Whether the pod also starts without this source.
+    pub(crate) fn is_optional(&self, source: usize) -> bool {
+        self.entries.iter().all(|entry| entry.source != source || entry.options.is_optional)
     }
 
     /// Whether a container gets a file, and not only variables.

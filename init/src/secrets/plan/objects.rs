@@ -30,13 +30,25 @@ pub(super) struct PodObjects {
     path: PathBuf,
 }
 
-/// Which definitions of a variable the pod still has. The policy defines a variable of a named object twice, and a
-/// webhook that merges lists by name keeps one.
+/// Which definitions of a variable the pod still has. The policy defines a variable more than once, and a webhook that
+/// merges lists by name keeps one definition.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Duplicates {
+pub(crate) enum Duplicates {
     Both,
     First,
     Last,
+}
+
+impl Duplicates {
+    /// Returns `None` if the policy has defined no variable.
+    pub(super) fn read(get: Get<'_>) -> Option<Self> {
+        // The policy defines it as `first`, and again as `$(DUPLICATE_VARIABLES),last`.
+        Some(match get("DUPLICATE_VARIABLES")?.as_str() {
+            "first,last" => Self::Both,
+            "first" => Self::First,
+            _ => Self::Last,
+        })
+    }
 }
 
 impl PodObjects {
@@ -48,17 +60,12 @@ impl PodObjects {
             names.insert(object.to_owned(), key_names(&path.join(object)).map_err(|e| unreadable(object, &e))?);
         }
 
-        let named = get("SECRET_RESOLVE").iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
-
-        // The policy defines it as `first`, and again as `$(DUPLICATE_VARIABLES),last`.
-        let duplicates = match get("DUPLICATE_VARIABLES").as_deref() {
-            None | Some("first,last") => Duplicates::Both,
-            Some("first") => Duplicates::First,
-            Some(_) => Duplicates::Last,
-        };
+        let named = Vec::from_iter(get("SECRET_RESOLVE").iter().flat_map(|list| list.split(',')).map(str::to_owned));
+        let duplicates = Duplicates::read(get).unwrap_or(Duplicates::Both);
         let ignores_references = get("UNRESOLVED_REFERENCES").as_deref() == Some("ignore");
 
-        Ok(Self { uses: uses(&description, &names), description, named, duplicates, ignores_references, path })
+        let uses = uses(&description, &names, &named);
+        Ok(Self { uses, description, named, duplicates, ignores_references, path })
     }
 
     pub(super) fn is_named(&self, object: &str) -> bool {

@@ -1,16 +1,18 @@
 //! The variables and arguments that have more than a reference. The policy passes them on as POD_TEXT_0, POD_TEXT_1, ...
 //!
 //! ```text
-//! CONTAINER variable NAME      or: CONTAINER argument, or CONTAINER script after `sh -c`
+//! CONTAINER variable NAME      or: CONTAINER argument INDEX, which counts the words of `command` and `args`
 //! TEXT                         as the kubelet gets it, with `$(NAME)` in place of each reference
 //! ```
+//!
+//! `CONTAINER words` comes before the arguments of a container. It has a line for each word, with `_` for a long one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use references::description::Description;
 use references::encoding::Encoding;
 use references::expansion;
-use references::line::Target;
+use references::line::{Options, Target};
 use references::place::{Holder, Place};
 use references::text::{self, Unresolved};
 use references::variable::is_plain_sentence;
@@ -53,23 +55,35 @@ struct Secret {
     key: String,
     encoding: Option<Encoding>,
     is_only_secret: bool,
+    may_be_unset: bool,
 }
 
 pub(super) fn read(get: Get<'_>) -> Result<Vec<PodText>, ExitError> {
-    let parse = |value: String| {
-        let (header, content) = value.split_once('\n').unwrap_or((&value, ""));
-        let (container, rest) = header.split_once(' ')?;
-        let variable = rest.strip_prefix("variable ").map(str::to_owned);
-        Some(PodText {
-            container: container.to_owned(),
-            variable,
-            is_script: rest == "script",
-            content: content.to_owned(),
-        })
-    };
+    let mut texts = Vec::new();
+    let mut scripts = BTreeSet::new();
 
-    let texts: Option<Vec<PodText>> = (0..).map_while(|index| get(&format!("POD_TEXT_{index}"))).map(parse).collect();
-    texts.ok_or_else(|| invalid("Invalid POD_TEXT. Check that this image has the version of the admission policy."))
+    for value in (0..).map_while(|index| get(&format!("POD_TEXT_{index}"))) {
+        let (header, content) = value.split_once('\n').unwrap_or((&value, ""));
+        let (container, variable, is_script) = match Vec::from_iter(header.splitn(3, ' '))[..] {
+            [container, "variable", name] => (container, Some(name.to_owned()), false),
+            [container, "argument", index] => {
+                (container, None, index.parse().is_ok_and(|index| scripts.contains(&index)))
+            }
+            [_, "words"] => {
+                scripts = expansion::scripts(&Vec::from_iter(content.split('\n')));
+                continue;
+            }
+            _ => {
+                return Err(invalid(
+                    "Invalid POD_TEXT. Check that this image has the version of the admission policy.",
+                ));
+            }
+        };
+
+        texts.push(PodText { container: container.to_owned(), variable, is_script, content: content.to_owned() });
+    }
+
+    Ok(texts)
 }
 
 /// Fails if a reference would reach a container as text.
@@ -132,10 +146,19 @@ impl VariablePlaces {
             let holder = if text.is_script { expansion::SCRIPT } else { Holder::Variable };
 
             for expansion::Use { name, place, is_direct } in expansion::uses(&text.content, holder, &of_container) {
-                let Some(Secret { key, is_only_secret, .. }) = variables.get(&named(name)) else { continue };
+                let Some(Secret { key, is_only_secret, may_be_unset, .. }) = variables.get(&named(name)) else {
+                    continue;
+                };
 
-                if is_direct && name.starts_with(enclosing_variable::PREFIX) {
+                let is_part = name.starts_with(enclosing_variable::PREFIX);
+                if is_direct && is_part {
                     places.of_parts.insert(named(key), place);
+                } else if *may_be_unset && !is_part {
+                    let why = expansion::optional_refusal(&format!("$({name})"));
+                    return Err(ExitError::new(
+                        Cause::Reference,
+                        format!("Cannot use {name} in {}. {why}.", text.describe()),
+                    ));
                 } else if !place.keeps_all() {
                     let what = if is_direct { format!("$({name})") } else { "$(...)".to_owned() };
                     let description = format!("{what} in {}", text.describe());
@@ -171,7 +194,8 @@ fn variables(plan: &Plan, description: &Description) -> ByVariable<Secret> {
     let mut found = BTreeMap::new();
     for entry in &plan.entries {
         if let Target::Variable { container, name } = &entry.target {
-            let secret = Secret { key: name.clone(), encoding: entry.options.encoding, is_only_secret: true };
+            let Options { encoding, is_optional, .. } = entry.options;
+            let secret = Secret { key: name.clone(), encoding, is_only_secret: true, may_be_unset: is_optional };
             found.insert((container.clone(), name.clone()), secret);
         }
     }
@@ -190,7 +214,8 @@ fn variables(plan: &Plan, description: &Description) -> ByVariable<Secret> {
         };
 
         let encoding = plan.entries[part].options.encoding;
-        let secret = Secret { key: key.clone(), encoding, is_only_secret: template.is_one_reference() };
+        let secret =
+            Secret { key: key.clone(), encoding, is_only_secret: template.is_one_reference(), may_be_unset: false };
         found.insert((container.clone(), (*name).clone()), secret);
     }
 

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use references::env_file::{check_object_value, check_plain_value, override_refusal};
 use references::place::Holder;
 use references::text::{self, Piece};
 use references::uses::{Place, Use};
@@ -15,7 +16,6 @@ use super::objects::{Duplicates, PodObjects};
 use super::{OPT_OUT, check};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
-use crate::secrets::write_files::env_file;
 use crate::secrets::write_files::read_current_file;
 use crate::vault::Secret;
 
@@ -87,7 +87,8 @@ impl Snapshot {
         let mut snapshot = Self::without_texts(pod);
         let mut copies = vec![Tree::new(); snapshot.volumes.len()];
 
-        let uses: Vec<&Use> = pod.uses.iter().filter(|used| pod.is_named(&used.key.object)).collect();
+        let uses: Vec<&Use> =
+            pod.uses.iter().filter(|used| used.is_override || pod.is_named(&used.key.object)).collect();
         if uses.iter().filter(|used| matches!(used.place, Place::File { .. })).count() > FILES_MAX {
             return Err(too_large(&format!("{FILES_MAX} files")));
         }
@@ -114,15 +115,22 @@ impl Snapshot {
             }
 
             match (as_template(&origin, &value)?, destination) {
+                (Some(_), _) if !pod.is_named(&used.key.object) => {
+                    return Err(failed(format!("{}.", override_refusal(&origin, "must arrive as text"))));
+                }
                 (Some(_), Destination::Variable { .. }) if pod.duplicates == Duplicates::First => {
                     return Err(lost_definition(&origin, "has a reference, which would arrive as text"));
+                }
+                (Some(content), destination @ Destination::Variable { .. }) => {
+                    check_object_value(&content.0).map_err(|why| failed(format!("Cannot resolve {origin}: {why}.")))?;
+                    snapshot.texts.push(Text { origin, destination, content });
                 }
                 (Some(content), destination) => snapshot.texts.push(Text { origin, destination, content }),
                 (None, Destination::File { volume, path, mode }) => {
                     copies[volume].insert(path, File { mode, content: value });
                 }
                 (None, Destination::Variable { container, key }) => {
-                    let content = plain_variable(pod, &origin, &key, &value)?;
+                    let content = plain_variable(pod, used, &value)?;
                     let destination = Destination::Variable { container, key };
                     snapshot.texts.extend(content.map(|content| Text { origin, destination, content }));
                 }
@@ -186,11 +194,17 @@ pub(super) fn variable_key(index: usize) -> String {
 /// a reference of the value by then.
 ///
 /// `None`: the kubelet skips our `fileKeyRef`, so the pod's own definition stays.
-fn plain_variable(pod: &PodObjects, origin: &str, key: &str, value: &[u8]) -> Result<Option<Secret>, ExitError> {
-    match (env_file::definition(key, value), pod.duplicates) {
-        (Err(why), Duplicates::Last) => Err(lost_definition(origin, why)),
+fn plain_variable(pod: &PodObjects, used: &Use, value: &[u8]) -> Result<Option<Secret>, ExitError> {
+    let origin = used.key.origin();
+
+    match (check_plain_value(value), pod.duplicates) {
+        (Err(why), _) if used.is_override => Err(failed(format!("{}.", override_refusal(&origin, why)))),
+        (_, Duplicates::First) if used.is_override => {
+            Err(lost_definition(&origin, "would not override the earlier one"))
+        }
+        (Err(why), Duplicates::Last) => Err(lost_definition(&origin, why)),
         (Err(_), _) | (_, Duplicates::First) => Ok(None),
-        (Ok(_), _) => Ok(Some(Secret(String::from_utf8_lossy(value).into_owned().into()))),
+        (Ok(()), _) => Ok(Some(Secret(String::from_utf8_lossy(value).into_owned().into()))),
     }
 }
 

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use references::line::{Line, Target};
-use references::place::{Outline, Place, Refusal};
+use references::place::{Outline, Unfit};
 use references::text::{self, Piece, Position};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -44,14 +44,6 @@ enum Segment {
     Text(Secret),
     /// An index into the plan's entries.
     Part(usize),
-}
-
-/// A value that its place cannot hold.
-pub(crate) struct Unfit {
-    pub(crate) entry: usize,
-    pub(crate) line: usize,
-    pub(crate) place: Place,
-    pub(crate) refusal: Refusal,
 }
 
 impl Resolved {
@@ -129,7 +121,7 @@ impl Template {
         })
     }
 
-    pub(super) fn is_one_reference(&self) -> bool {
+    pub(crate) fn is_one_reference(&self) -> bool {
         let has_text = |segment: &Segment| matches!(segment, Segment::Text(text) if !text.0.is_empty());
 
         self.parts().count() == 1 && !self.segments.iter().any(has_text)
@@ -147,59 +139,13 @@ impl Template {
             && self.segments.iter().zip(&other.segments).all(is_same_segment)
     }
 
-    /// Returns the text with a word in place of each reference.
-    pub(crate) fn own_text(&self) -> Zeroizing<String> {
-        let pieces = self.segments.iter().map(|segment| match segment {
-            Segment::Text(text) => text.0.as_str(),
-            Segment::Part(_) => "value",
-        });
-
-        pieces.collect::<String>().into()
-    }
-
-    /// Returns the text with its values, or a start of it that is longer than `bytes_max`. A text may repeat a large value
-    /// many times. `part` returns the value of an entry.
+    /// See [`Outline::fill`]. `part` returns the value of an entry.
     pub(crate) fn fill<'a>(
         &self,
         plan: &Plan,
         part: impl Fn(usize) -> &'a [u8],
         bytes_max: usize,
     ) -> Result<Zeroizing<Vec<u8>>, Box<Unfit>> {
-        let mut places = self.places(plan).into_iter();
-        let mut content = Zeroizing::new(Vec::new());
-        let mut line = 1;
-        let mut skips_quote = false;
-
-        for segment in &self.segments {
-            match segment {
-                Segment::Text(Secret(text)) => {
-                    content.extend_from_slice(&text.as_bytes()[usize::from(std::mem::take(&mut skips_quote))..]);
-                    line += text.matches('\n').count();
-                }
-                Segment::Part(entry) => {
-                    let place = places.next().expect("each part has a place");
-                    let written = match place.write(part(*entry)) {
-                        Ok(written) => written,
-                        Err(refusal) => return Err(Box::new(Unfit { entry: *entry, line, place, refusal })),
-                    };
-
-                    skips_quote = written.replaces_quotes;
-                    if skips_quote {
-                        content.pop();
-                    }
-                    content.extend_from_slice(&written.bytes);
-                }
-            }
-
-            if content.len() > bytes_max {
-                break;
-            }
-        }
-
-        Ok(content)
-    }
-
-    fn places(&self, plan: &Plan) -> Vec<Place> {
         let mut outline = Outline::default();
         for segment in &self.segments {
             match segment {
@@ -208,6 +154,6 @@ impl Template {
             }
         }
 
-        outline.places(self.destination.holder(&self.origin))
+        outline.fill(self.destination.holder(&self.origin), self.parts().map(part), bytes_max)
     }
 }

@@ -109,8 +109,8 @@ impl ReadError {
     }
 }
 
-/// Explains the body of a 404. `None`: it is not from Vault, or Vault gives its own reason.
-fn not_found(body: &[u8], request: &SecretRequest) -> Option<String> {
+/// Explains the body of a 404. `None`: it is not from Vault, or Vault gives its own reason, as for a missing mount.
+pub(super) fn not_found(body: &[u8], request: &SecretRequest) -> Option<String> {
     let answer = Object::parse(str::from_utf8(body).ok()?)?;
     let Some(metadata) = answer.object("data").and_then(|data| data.object("metadata")) else {
         let why =

@@ -161,7 +161,6 @@ impl Reader {
 
 impl Shared {
     async fn read_with_retries(&self, vault: &mut Vault, index: usize) -> Result<Fetched, ReadError> {
-        let source = &self.plan.sources[index];
         let mut stop = self.stop.subscribe();
         let mut earlier = None;
         let mut retries = Retries::until(self.deadline);
@@ -169,7 +168,7 @@ impl Shared {
             self.tries.fetch_add(1, Ordering::Relaxed);
             let asked = Clocks::read();
             let limit = self.deadline.min(Instant::now() + TRY_MAX);
-            let error = match read(vault, &self.token.0, source, &self.mounts, &self.budget, limit).await {
+            let error = match read(vault, &self.token.0, &self.plan, index, &self.mounts, &self.budget, limit).await {
                 Ok((values, lifetime, reservation)) => {
                     return Ok(Fetched { source: index, values, lifetime, asked, _reservation: reservation });
                 }

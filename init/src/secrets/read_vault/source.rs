@@ -1,17 +1,19 @@
 //! Reads one source, with one try.
 
 use hyper::Method;
-use references::{Source, encode};
+use references::encode;
+use references::mount::Engine;
 use tokio::time::Instant;
 use wire::gojson::{self, Value};
 use zeroize::Zeroizing;
 
-use super::error::ReadError;
+use super::error::{ReadError, not_found};
 use super::lifetime::Lifetime;
 use super::mounts::Mounts;
 use super::request::{AnswerTime, SecretRequest};
 use super::values::Values;
 use crate::net::budget::{Budget, Reservation};
+use crate::secrets::plan::Plan;
 use crate::vault::{Vault, VaultError};
 use crate::{clock, log};
 
@@ -19,11 +21,13 @@ use crate::{clock, log};
 pub(crate) async fn read(
     vault: &mut Vault,
     token: &str,
-    source: &Source,
+    plan: &Plan,
+    index: usize,
     mounts: &Mounts,
     budget: &Budget,
     deadline: Instant,
 ) -> Result<(Values, Lifetime, Reservation), ReadError> {
+    let source = &plan.sources[index];
     let mount = mounts.find(vault, token, source, deadline).await?;
     let request = SecretRequest::new(source, &mount).map_err(|why| ReadError::new(source, &why.to_string()))?;
     let path = format!("{}{}", source.namespace(), encode(&request.path));
@@ -56,12 +60,18 @@ pub(crate) async fn read(
         }
         Err(_) if reservation.is_refused => Err(ReadError::over_budget(source)),
         Err(failed) => {
-            drop(reservation);
-
             let is_refused = matches!(failed.error, VaultError::Refused { .. } | VaultError::NotFromVault { .. });
             if is_refused || failed.error.contains(&[wire::words::KV_UPGRADE]) {
                 mounts.forget(&mount).await;
             }
+
+            let is_kv = matches!(mount.engine, Engine::Kv1 | Engine::Kv2);
+            let is_absent = is_kv && failed.not_found.as_ref().is_some_and(|body| not_found(body, &request).is_some());
+            if is_absent && plan.is_optional(index) {
+                let values = Values { mount: mount.accessor, read_seconds: vault.asked_seconds, ..Values::absent() };
+                return Ok((values, Lifetime::Static, reservation));
+            }
+
             Err(ReadError::of_secret(source, &request, failed))
         }
     }

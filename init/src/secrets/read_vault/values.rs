@@ -14,6 +14,8 @@ const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
 
 pub(crate) struct Values {
     pub(crate) keys: Keys,
+    /// Vault has no such secret. Only optional references get this answer.
+    pub(crate) is_absent: bool,
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
     /// Only KV version 2 has it.
@@ -33,6 +35,7 @@ impl Values {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         Some(Self {
             keys: Keys::parse(text)?,
+            is_absent: false,
             counts_down: false,
             version: None,
             mount: None,
@@ -40,6 +43,10 @@ impl Values {
             read_seconds: None,
             status_path: None,
         })
+    }
+
+    pub(super) fn absent() -> Self {
+        Self { is_absent: true, ..Self::parse("{}").expect("this is an object") }
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<Zeroizing<String>> {

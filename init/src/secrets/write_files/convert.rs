@@ -8,7 +8,7 @@ use references::encode;
 use references::line::is_file_name;
 use zeroize::Zeroizing;
 
-use super::format::{self, PIECE_BYTES_MAX, pieces};
+use super::format::{self, PIECE_BYTES_MAX, Reader, pieces};
 use crate::secrets::certificates::pkcs12;
 use crate::secrets::plan::Entry;
 use crate::secrets::read_vault::values::Values;
@@ -24,10 +24,18 @@ const KEYS_BYTES_MAX: usize = 600;
 
 pub(super) type Content = Zeroizing<Vec<u8>>;
 
-/// Each content has its name in a directory, or an empty name.
+/// Each content has its name in a directory, or an empty name. An optional entry may have none.
 pub(super) fn contents<'a>(entry: &Entry, values: &'a Values) -> Result<Vec<(Cow<'a, str>, Content)>, String> {
+    let is_absent = match &entry.key {
+        Some(key) => !values.keys.contains(key),
+        None => values.is_absent || entry.options.format.is_none() && values.keys.names().next().is_none(),
+    };
+    if entry.options.is_optional && is_absent {
+        return Ok(Vec::new());
+    }
+
     if let Some(format) = entry.options.format {
-        let files = format::write(format, values).map_err(|why| why.to_string())?;
+        let files = format::write(format, Reader::of(entry), values).map_err(|why| why.to_string())?;
         return Ok(files.into_iter().map(|(name, content)| (name.into(), content)).collect());
     }
 
@@ -98,7 +106,7 @@ fn missing_key(key: &str, values: &Values) -> String {
         "Check the names after the dot. A dot follows an object, but not a list or a string that contains JSON"
             .to_owned()
     } else {
-        format!("Use one of its keys: {}", key_names(values))
+        format!("Use one of its keys: {}. If the application can do without it, add optional", key_names(values))
     };
     format!("the secret has no such key. {remedy}")
 }

@@ -1,11 +1,13 @@
 //! `format=` writes a whole secret.
 
-use references::encoding::properties;
+use references::encoding::{Encoding, properties};
 use references::line::Format;
+use references::place::dotenv;
 use zeroize::Zeroizing;
 
 use crate::clock;
 use crate::secrets::certificates::{CertificateError, Identity, pkcs12};
+use crate::secrets::plan::Entry;
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::TOTAL_BYTES_MAX;
 
@@ -18,6 +20,17 @@ pub(super) enum FormatError {
     Name(String),
     #[error("the value of the key {0} contains NUL, which no variable can hold. Use format=json")]
     Nul(String),
+    #[error(
+        "Next.js and dotenv-expand would change the values of {0}, and the reader of this file is unknown. If dotenv or \
+         python-dotenv reads the file, add encode=dotenv after format=env. If a shell reads the file, add encode=shell. \
+         For Next.js or dotenv-expand, use environment variables, as `kubernetes-vault env-from` writes them"
+    )]
+    Expanded(String),
+    #[error(
+        "a dotenv library would change the values of {0}. If a shell reads the file, write format=env encode=shell. \
+         Otherwise use format=json"
+    )]
+    NotForDotenv(String),
     #[error("the file has more than {} MiB. Use format=json", TOTAL_BYTES_MAX >> 20)]
     TooLarge,
     #[error(transparent)]
@@ -33,7 +46,31 @@ pub(super) const PIECE_BYTES_MAX: usize = 16 << 10;
 /// Each has its name in the line's directory. A single file has an empty name.
 type Files = Vec<(&'static str, Zeroizing<Vec<u8>>)>;
 
-pub(super) fn write(format: Format, values: &Values) -> Result<Files, FormatError> {
+/// The programs that may read a file with `format=env`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reader {
+    Shell,
+    /// A dotenv library that expands nothing.
+    Dotenv,
+    /// The file is named `.env`, and its line names no reader.
+    Unknown,
+}
+
+impl Reader {
+    pub(super) fn of(entry: &Entry) -> Self {
+        match entry.options.encoding {
+            Some(Encoding::Dotenv) => Self::Dotenv,
+            _ if entry.options.has_unknown_reader(&entry.target) => Self::Unknown,
+            _ => Self::Shell,
+        }
+    }
+}
+
+pub(super) fn write(format: Format, reader: Reader, values: &Values) -> Result<Files, FormatError> {
+    if format == Format::Env && reader != Reader::Shell {
+        check_dotenv(reader, values)?;
+    }
+
     let content = match format {
         Format::Json => values.keys.json().as_bytes().to_vec().into(),
         Format::Env | Format::Export | Format::Properties => lines(format, values)?,
@@ -72,9 +109,13 @@ fn write_lines(format: Format, values: &Values, write: &mut dyn FnMut(&str)) -> 
             write("export ");
         }
         write(&key);
-        write("='");
-        pieces(&value).for_each(|piece| write(&piece.replace('\'', r"'\''")));
-        write("'\n");
+        if format == Format::Env && dotenv::quote_for(&value) == Some('"') {
+            ["=\"", &value, "\"\n"].into_iter().for_each(&mut *write);
+        } else {
+            write("='");
+            pieces(&value).for_each(|piece| write(&piece.replace('\'', r"'\''")));
+            write("'\n");
+        }
     }
 
     Ok(())
@@ -86,6 +127,22 @@ pub(super) fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
         (piece, text) = text.split_at(text.floor_char_boundary(PIECE_BYTES_MAX));
         (!piece.is_empty()).then_some(piece)
     })
+}
+
+fn check_dotenv(reader: Reader, values: &Values) -> Result<(), FormatError> {
+    let keys_with = |is_changed: fn(&str) -> bool| {
+        let changed = values.keys.iter().filter(|(_, value)| is_changed(value)).take(KEY_CHARS_MAX);
+        let names = Vec::from_iter(changed.map(|(key, _)| references::encode(&key).to_string())).join(", ");
+        (!names.is_empty()).then(|| String::from_iter(names.chars().take(KEY_CHARS_MAX)))
+    };
+
+    if let Some(keys) = keys_with(|value| dotenv::quote_for(value).is_none()) {
+        return Err(FormatError::NotForDotenv(keys));
+    }
+    match keys_with(dotenv::is_expanded) {
+        Some(keys) if reader == Reader::Unknown => Err(FormatError::Expanded(keys)),
+        _ => Ok(()),
+    }
 }
 
 fn check_variable(key: &str, value: &str) -> Result<(), FormatError> {
@@ -109,7 +166,8 @@ mod tests {
     use super::*;
 
     fn written(format: Format, json: &str) -> Result<String, FormatError> {
-        write(format, &Values::parse(json).unwrap()).map(|files| String::from_utf8(files[0].1.to_vec()).unwrap())
+        write(format, Reader::Shell, &Values::parse(json).unwrap())
+            .map(|files| String::from_utf8(files[0].1.to_vec()).unwrap())
     }
 
     #[test]
@@ -151,6 +209,6 @@ mod tests {
     #[test]
     fn the_countdown_of_a_static_role_is_left_out() {
         let values = Values { counts_down: true, ..Values::parse(r#"{"password":"a","ttl":59}"#).unwrap() };
-        assert_eq!(*write(Format::Env, &values).unwrap()[0].1, b"password='a'\n");
+        assert_eq!(*write(Format::Env, Reader::Shell, &values).unwrap()[0].1, b"password='a'\n");
     }
 }

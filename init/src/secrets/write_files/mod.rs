@@ -8,9 +8,10 @@ mod links;
 mod nofollow;
 mod places;
 pub(super) mod render;
+mod variable_files;
 mod volumes;
 
 pub(crate) use self::convert::decode;
 pub(crate) use self::generations::read_current_file;
-pub(crate) use self::render::entry_errors;
+pub(crate) use self::render::all_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Unchanged, Volumes};

@@ -43,7 +43,9 @@ pub(super) fn digests(plan: &Plan, trees: &Trees, only: Option<usize>) -> BTreeM
     if let Some(resolved) = &plan.resolved {
         for template in current_templates(resolved, &trees.edits(resolved).unwrap_or_default()) {
             for entry in template.parts().filter_map(|part| plan.entries.get(part)).filter(is_wanted) {
-                for (_, value) in trees.parts(entry).unwrap_or_default() {
+                // Without an optional value, a longer text still exists.
+                let value = trees.parts(entry).unwrap_or_default().pop().map(|(_, value)| value);
+                if let Some(value) = value.or((!template.is_one_reference()).then_some(&[])) {
                     add(entry, of_text(resolved, &template.destination), value);
                 }
             }

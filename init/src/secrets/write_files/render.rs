@@ -1,15 +1,15 @@
 //! Computes the content of all files from new values, and from the current files for all other sources.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use references::encoding::Encoding;
+use references::encode;
 use references::line::{Format, MODE, Target};
-use references::place::{Place, Refusal};
-use references::{encode, expansion};
+use references::place::{Place, Refusal, Removed};
 
 use super::convert::{Content, comparable, contents};
 use super::env_file;
+use super::variable_files::{Fallback, VariableFiles};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::certificates::KEY_FILE;
 use crate::secrets::plan::snapshot::{Destination, PRIVATE_MODE, SNAPSHOT_FILE};
@@ -17,7 +17,6 @@ use crate::secrets::plan::template::{Resolved, Template};
 use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
-use crate::variables;
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
 
@@ -40,7 +39,7 @@ pub(crate) struct Trees {
 struct Output<'a> {
     plan: &'a Plan,
     trees: Trees,
-    definitions: BTreeMap<String, Vec<Content>>,
+    variables: VariableFiles<'a>,
     bytes: usize,
 }
 
@@ -62,16 +61,7 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
         output.add_objects(resolved, current)?;
     }
 
-    if !output.definitions.is_empty() {
-        let content = env_file::KUBELET_CHECK.as_bytes().to_vec().into();
-        output.trees.env.insert(env_file::KUBELET_FILE.to_owned(), File { mode: MODE, content });
-    }
-
-    for (name, definitions) in output.definitions {
-        let definitions: Vec<&[u8]> = definitions.iter().map(|definition| definition.as_slice()).collect();
-        output.trees.env.insert(name, File { mode: MODE, content: definitions.concat().into() });
-    }
-
+    output.variables.write(&mut output.trees.env);
     Ok(output.trees)
 }
 
@@ -96,13 +86,28 @@ pub(super) fn is_rendered(plan: &Plan, entry: &Entry, values: &Values, current: 
     true
 }
 
-/// The message for each entry that does not fit its secret, such as one with a wrong key.
-pub(crate) fn entry_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
-    let error = |entry: &Entry| {
-        let (_, values) = answers.iter().find(|(source, _)| *source == entry.source)?;
-        Output::new(plan).add_new(entry, values, &Trees::default()).err().map(|why| entry_error(plan, entry, &why))
-    };
-    plan.entries.iter().filter_map(error).collect()
+/// The message for each entry and each text that does not fit its secret, so that one failed start names them all.
+pub(crate) fn all_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<String> {
+    let mut output = Output::new(plan);
+    let mut errors = Vec::new();
+    let mut written = BTreeSet::new();
+
+    for (index, entry) in plan.entries.iter().enumerate() {
+        let Some((_, values)) = answers.iter().find(|(source, _)| *source == entry.source) else { continue };
+        match output.add_new(entry, values, &Trees::default()) {
+            Ok(()) => _ = written.insert(index),
+            Err(why) => errors.push(entry_error(plan, entry, &why)),
+        }
+    }
+
+    if let Some(resolved) = &plan.resolved {
+        output.trees.copies.resize(resolved.volumes.len(), Tree::new());
+        let complete =
+            resolved.templates.iter().filter(|template| template.parts().all(|part| written.contains(&part)));
+        errors.extend(complete.filter_map(|template| Some(output.add_template(template).err()?.what)));
+    }
+
+    errors
 }
 
 fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
@@ -117,10 +122,13 @@ fn of_entry(entry: &Entry, what: String) -> ExitError {
 fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result<Vec<(Cow<'a, str>, Content)>, String> {
     let mut all = contents(entry, values)?;
     let Some(place) = plan.variable_places.of_part(&entry.target) else { return Ok(all) };
+    if all.is_empty() {
+        all.push(Default::default());
+    }
 
     for (_, content) in &mut all {
         *content = match place.write(content) {
-            Ok(written) if !written.replaces_quotes => written.bytes.into_owned().into(),
+            Ok(written) if written.removed == Removed::Nothing => written.bytes.into_owned().into(),
             Ok(_) => return Err(refused(plan, entry, place, &Refusal::Format)),
             Err(refusal) => return Err(refused(plan, entry, place, &refusal)),
         };
@@ -131,8 +139,9 @@ fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result
 
 fn refused(plan: &Plan, entry: &Entry, place: &Place, refusal: &Refusal) -> String {
     let decode = if entry.options.is_base64 { " decode=base64" } else { "" };
+    let optional = if entry.options.is_optional { " optional" } else { "" };
 
-    format!("{refusal}. {}", place.remedy(refusal, &(plan.reference(entry) + decode)))
+    format!("{refusal}. {}", place.remedy(refusal, &(plan.reference(entry) + optional + decode)))
 }
 
 /// Whether the files have the whole secret, with an older countdown.
@@ -171,8 +180,12 @@ impl Trees {
         saved.map(parse).collect()
     }
 
-    /// What the volume has for this entry. `None`: nothing.
+    /// What the volume has for this entry. `None`: nothing, although the entry is not optional.
     pub(super) fn parts(&self, entry: &Entry) -> Option<Parts<'_>> {
+        self.written_parts(entry).or(entry.options.is_optional.then(Parts::new))
+    }
+
+    fn written_parts(&self, entry: &Entry) -> Option<Parts<'_>> {
         match &entry.target {
             Target::File(name) => Some(vec![("", self.files.get(name)?.content.as_slice())]),
             Target::Directory(name) => {
@@ -192,7 +205,14 @@ impl Trees {
 
 impl<'a> Output<'a> {
     fn new(plan: &'a Plan) -> Self {
-        Self { plan, trees: Trees::default(), definitions: BTreeMap::new(), bytes: 0 }
+        let mut variables = VariableFiles::new(plan);
+        for entry in &plan.entries {
+            if let Target::Variable { container, .. } = &entry.target {
+                variables.add_container(container);
+            }
+        }
+
+        Self { plan, trees: Trees::default(), variables, bytes: 0 }
     }
 
     fn add_new(&mut self, entry: &Entry, values: &Values, current: &Trees) -> Result<(), String> {
@@ -217,7 +237,11 @@ impl<'a> Output<'a> {
                     return Err(format!("there are more than {FILES_MAX} files. Use format=json"));
                 }
             }
-            Target::Variable { container, name } => self.define(container, name, &content)?,
+            Target::Variable { container, name } => {
+                let may_be_unset =
+                    entry.options.is_optional && self.plan.variable_places.of_part(&entry.target).is_none();
+                self.define(container, name, &content, if may_be_unset { Fallback::Unset } else { Fallback::Empty })?;
+            }
             Target::Part { number, .. } => {
                 self.trees.env.insert(part_name(*number), File { mode: PRIVATE_MODE, content });
             }
@@ -249,7 +273,7 @@ impl<'a> Output<'a> {
         self.count(bytes).map_err(|why| ExitError::new(Cause::Secret, format!("Cannot copy the objects: {why}.")))?;
 
         for container in &resolved.containers {
-            self.definitions.entry(env_file::file_name(container)).or_default();
+            self.variables.add_container(container);
         }
 
         templates.into_iter().try_for_each(|template| self.add_template(template))
@@ -273,13 +297,18 @@ impl<'a> Output<'a> {
         let unresolved = |why: &str| format!("Cannot resolve {}: {why}.", template.origin);
         let failed = |why: String| ExitError::new(Cause::Secret, unresolved(&why));
 
-        if template.parts().any(|number| !self.trees.env.contains_key(&part_name(number))) {
+        let is_absent = |number: &usize| !self.trees.env.contains_key(&part_name(*number));
+        if template.parts().filter(is_absent).any(|number| !plan.entries[number].options.is_optional) {
             return Err(failed(DAMAGED.to_owned()));
         }
-        let part = |number| self.trees.env[&part_name(number)].content.as_slice();
+        if template.volume().is_some() && template.is_one_reference() && template.parts().all(|part| is_absent(&part)) {
+            return Ok(());
+        }
+        let part = |number| self.trees.env.get(&part_name(number)).map_or_default(|file| file.content.as_slice());
 
         let content = template.fill(plan, part, TOTAL_BYTES_MAX - self.bytes).map_err(|unfit| {
-            let entry = &plan.entries[unfit.entry];
+            let number = template.parts().nth(unfit.reference).expect("each reference of a text is one of its parts");
+            let entry = &plan.entries[number];
             let why = refused(plan, entry, &unfit.place, &unfit.refusal);
             let place = format!("{}, line {}", template.origin, unfit.line);
             of_entry(entry, format!("Cannot write the value in {place} from {}: {why}.", plan.reference(entry)))
@@ -296,8 +325,7 @@ impl<'a> Output<'a> {
                 Ok(())
             }
             Destination::Variable { container, key } => {
-                check_own_text(template, key).map_err(failed)?;
-                self.define(container, key, &content).map_err(|why| match cause.flatten() {
+                self.define(container, key, &content, Fallback::Reference).map_err(|why| match cause.flatten() {
                     Some(number) => {
                         let entry = &plan.entries[number];
                         let what = format!("Cannot write {} from {}: {why}.", template.origin, plan.reference(entry));
@@ -309,46 +337,15 @@ impl<'a> Output<'a> {
         }
     }
 
-    fn define(&mut self, container: &str, name: &str, value: &[u8]) -> Result<(), String> {
-        if let Some(text) = self.plan.variable_places.changed_text(container, name, value) {
-            return Err(format!(
-                "the kubelet puts the value into a text, which it would change. {}",
-                expansion::remedy(text)
-            ));
-        }
+    fn define(&mut self, container: &str, name: &str, value: &[u8], fallback: Fallback) -> Result<(), String> {
+        let added_bytes = self.variables.define(container, name, value, fallback)?;
 
-        let definition =
-            env_file::definition(name, value).map_err(|why| format!("the value {why}. {}", remedy(name, value)))?;
-        self.count(definition.len() - value.len())?;
-        self.definitions.entry(env_file::file_name(container)).or_default().push(definition);
-        Ok(())
+        self.count(added_bytes)
     }
 
     fn count(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = within_limit(self.bytes, bytes)?;
         Ok(())
-    }
-}
-
-/// For a value that no variable can hold.
-fn remedy(name: &str, value: &[u8]) -> String {
-    let encoded = Encoding::Url.apply(value);
-    let files = variables::written_name("SECRET_FILES");
-
-    if encoded.is_ok_and(|encoded| env_file::definition(name, &encoded).is_ok()) {
-        format!(
-            "If it is a part of a URL, add encode=url after the key. Otherwise change the value, or use a file ({files})"
-        )
-    } else {
-        format!("Change the value, or use a file ({files})")
-    }
-}
-
-/// No value in Vault can help if no variable can hold the text around the references.
-fn check_own_text(template: &Template, name: &str) -> Result<(), String> {
-    match env_file::definition(name, template.own_text().as_bytes()) {
-        Ok(_) => Ok(()),
-        Err(why) => Err(format!("the text around its references {why}. Change that text, or mount the key as a file")),
     }
 }
 

@@ -182,7 +182,11 @@ impl Volumes {
     fn digest(&self, source: usize, trees: &Trees) -> Digest {
         let mut hash = Context::new(&SHA256);
         for entry in self.entries_of(source) {
-            for (key, value) in trees.parts(entry).unwrap_or_default() {
+            let parts = trees.parts(entry).unwrap_or_default();
+            // A value may move from one optional key to another.
+            hash.update(&parts.len().to_le_bytes());
+
+            for (key, value) in parts {
                 for bytes in [key.as_bytes(), &comparable(entry, value)] {
                     hash.update(&bytes.len().to_le_bytes());
                     hash.update(bytes);

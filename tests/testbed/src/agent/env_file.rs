@@ -22,6 +22,8 @@ const LINE_BYTES: usize = 64 * 1024;
 pub(crate) const QUOTES_SINCE_MINOR: u32 = 35;
 /// An older kubelet does not know `fileKeyRef`, and gives the variable an empty value.
 pub(crate) const FEATURE_SINCE_MINOR: u32 = 34;
+/// An older kubelet takes an empty value for a missing key.
+const EMPTY_VALUES_SINCE_MINOR: u32 = 38;
 /// With this annotation, a pod's variables are read as by the kubelet of another minor version.
 const MINOR_ANNOTATION: &str = "testbed/kubelet-minor";
 
@@ -76,7 +78,8 @@ impl FileKeyRef {
             _ => find_unquoted(&text, &self.key),
         });
 
-        match value.context("couldn't parse env file")?.filter(|value| !value.is_empty()) {
+        let is_found = |value: &String| !value.is_empty() || minor_version >= EMPTY_VALUES_SINCE_MINOR;
+        match value.context("couldn't parse env file")?.filter(is_found) {
             None if !self.optional => bail!("environment variable key {:?} not found in file {path:?}", self.key),
             value => Ok(value),
         }

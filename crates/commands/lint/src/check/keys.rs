@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use references::description::Description;
+use references::env_file::check_plain_value;
 use references::text::{Position, is_kept_ciphertext, searchable};
 use references::uses::{KeyNames, Place as UsePlace, uses};
 
@@ -14,7 +15,7 @@ use crate::data::{Content, Data};
 use crate::error::{InputError, USES_MAX};
 use crate::finding::{Findings, Location};
 use crate::message::{self, Malformed};
-use crate::object::{Object, has_bank_vaults_annotation};
+use crate::object::{MARK, Object, has_bank_vaults_annotation, our_entry};
 use crate::pod::Pod;
 use crate::search::{Found, search};
 
@@ -39,6 +40,16 @@ pub(super) struct Entry<'a> {
 struct KeyReferences {
     found: Found,
     is_read: Cell<bool>,
+}
+
+/// What one pod reads.
+#[derive(Default)]
+pub(super) struct Reads<'a> {
+    pub(super) references: Vec<Read<'a>>,
+    /// It gets this many files of each object.
+    pub(super) files: HashMap<&'a str, usize>,
+    /// These keys of `envFrom` win over a definition in `env`. Each has the reason why its value cannot do that.
+    pub(super) overrides: Vec<(String, Option<&'static str>)>,
 }
 
 /// A container reads a key with a reference.
@@ -72,7 +83,19 @@ impl<'a> Entry<'a> {
     }
 
     pub(super) fn needs_mark(&self) -> bool {
-        !self.references.is_empty() && !self.is_existing && !self.object.ignores_references() && !self.object.has_mark()
+        self.takes_mark() && !self.object.has_mark()
+    }
+
+    pub(super) fn needs_label(&self) -> bool {
+        self.takes_mark() && self.object.kind == "Secret" && our_entry(self.object.node, "labels", MARK.0).is_none()
+    }
+
+    pub(super) fn has_reference_in(&self, key: &str) -> bool {
+        self.references.contains_key(key)
+    }
+
+    fn takes_mark(&self) -> bool {
+        !self.references.is_empty() && !self.is_existing && !self.object.ignores_references()
     }
 
     /// Whether this key, or any key, has a reference, and the object is not reported as unread.
@@ -165,14 +188,14 @@ impl<'a> Keys<'a> {
         if self.uses.get() > USES_MAX { Err(InputError::TooManyUses(self.uses.get())) } else { Ok(()) }
     }
 
-    /// Returns the references that a pod reads, and how many files it gets of each object. `whole`: the objects that count
-    /// as read although the pod's spec hides how.
+    /// `whole` has the objects that count as read, although the pod's spec hides how.
     pub(super) fn read(
         &self,
         namespace: Option<&'a str>,
         description: &Description,
+        resolved: &[String],
         whole: &[String],
-    ) -> (Vec<Read<'_>>, HashMap<&str, usize>) {
+    ) -> Reads<'_> {
         for entry in whole.iter().flat_map(|name| self.find(namespace, name)) {
             entry.is_read.set(true);
             entry.references.values().for_each(|key| key.is_read.set(true));
@@ -182,23 +205,27 @@ impl<'a> Keys<'a> {
             description.objects().into_iter().map(|name| (name, self.find(namespace, name))).collect();
         entries.values().flatten().for_each(|entry| entry.is_named_by_pod.set(true));
 
-        let mut reads = Vec::new();
-        let mut files = HashMap::new();
+        let mut reads = Reads::default();
         if entries.values().flatten().all(|entry| entry.references.is_empty()) {
-            return (reads, files);
+            return reads;
         }
 
-        for used in uses(description, &key_names(description, &entries)) {
+        for used in uses(description, &key_names(description, &entries), resolved) {
             let of_object = &entries[used.key.object.as_str()];
+            if used.is_override {
+                let values = of_object.iter().filter_map(|entry| entry.data.values.get(used.key.name.as_str()));
+                let why = values.map(|value| check_plain_value(&value.bytes)).find_map(Result::err);
+                reads.overrides.push((used.key.origin(), why));
+            }
             if let (UsePlace::File { .. }, Some(entry)) = (&used.place, of_object.first()) {
-                *files.entry(entry.data.name.as_str()).or_default() += 1;
+                *reads.files.entry(entry.data.name.as_str()).or_default() += 1;
             }
 
             for entry in of_object {
                 entry.is_read.set(true);
                 if let Some((key, references)) = entry.references.get_key_value(used.key.name.as_str()) {
                     references.is_read.set(true);
-                    reads.push(Read { entry, key, found: &references.found, usage: used.place.clone() });
+                    reads.references.push(Read { entry, key, found: &references.found, usage: used.place.clone() });
                 }
             }
         }
@@ -211,7 +238,7 @@ impl<'a> Keys<'a> {
             }
         }
 
-        (reads, files)
+        reads
     }
 
     /// The mark may be on the Namespace, so only an input with that object shows that it is missing.

@@ -21,9 +21,10 @@ use self::keys::Keys;
 pub(crate) use self::places::DataEdit;
 use self::places::MissingEncodings;
 use self::pod_variables::PodCheck;
+pub(crate) use self::secret_env::SecretEnv;
 use crate::error::{InputError, ROWS_MAX};
 use crate::finding::{Findings, Location};
-use crate::listing::{Listing, Unseen};
+use crate::listing::{Listing, Store, Unseen};
 use crate::message::{self, Message};
 use crate::object::{Object, shortened};
 use crate::pod::Pod;
@@ -43,6 +44,7 @@ pub(crate) struct Options<'a> {
     pub(crate) allowed_unread: &'a [String],
     /// These objects are not in the input, and have no reference.
     pub(crate) without_references: &'a [String],
+    pub(crate) store: Option<&'a Store>,
     pub(crate) lists_references: bool,
 }
 
@@ -150,7 +152,7 @@ impl<'a> Check<'a> {
             fields::check(object, &pods, &mut results);
 
             for pod in pods {
-                let checked = PodCheck::new(object, pod.clone(), &mut results).run(&keys)?;
+                let checked = PodCheck::new(object, pod.clone(), &mut results).run(&keys, options.store)?;
                 changes.extend(checked.change);
                 // The policies would repeat an error that lint has already reported with its line.
                 if pod.has_label() && !checked.is_refused {
@@ -166,7 +168,12 @@ impl<'a> Check<'a> {
 
         Ok(Self {
             decodings: keys.check_binary_data(&mut results.findings),
-            unmarked: keys.all.iter().filter(|entry| entry.needs_mark()).map(|entry| entry.object).collect(),
+            unmarked: keys
+                .all
+                .iter()
+                .filter(|entry| entry.needs_mark() || entry.needs_label())
+                .map(|entry| entry.object)
+                .collect(),
             objects,
             values: options.values,
             allowed_unread: options.allowed_unread,

@@ -188,7 +188,8 @@ fn entries(holder: &Node) -> Vec<Entry<'_>> {
     for (field, is_label) in [("labels", true), ("annotations", false)] {
         for (key, value) in holder.at(&["metadata", field]).into_iter().flat_map(Node::entries) {
             // A chart's `commonAnnotations` give the mark to each object.
-            let is_mark = !is_label && key.strip_prefix(PREFIX) == Some(MARK.0);
+            let may_have_mark = !is_label || holder.text_at(&["kind"]) == Some("Secret");
+            let is_mark = may_have_mark && key.strip_prefix(PREFIX) == Some(MARK.0);
             let is_similar = key.starts_with("vault-") || name_after_other_domain(key).is_some();
             if (key.starts_with(DOMAIN) || is_similar) && !is_mark {
                 all.push(Entry { is_label, key, value });

@@ -129,7 +129,7 @@ fn missing_steps<'a>(
 
     let mut own = Results { listing: results.listing.take(), ..Results::default() };
     let without_effect = if pod.has_label() { Vec::new() } else { pod.resolved() };
-    let mut steps = PodCheck::new(holder, pod, &mut own).run(keys)?.steps;
+    let mut steps = PodCheck::new(holder, pod, &mut own).run(keys, None)?.steps;
     let known = without_effect.iter().filter(|name| !keys.find(holder.namespace, name).is_empty());
     steps.extend(known.map(|name| Need::Object(name).step()));
     results.listing = own.listing;

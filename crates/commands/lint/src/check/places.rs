@@ -9,7 +9,7 @@ use references::text::{self, Piece, Position};
 
 use super::encodings::Encodings;
 use crate::finding::{Findings, Location};
-use crate::message;
+use crate::message::{self, Message};
 use crate::object::Object;
 use crate::search::{Found, Reference};
 use crate::yaml::Node;
@@ -82,12 +82,20 @@ pub(super) fn check(
     }
 
     let is_file = matches!(holder, Holder::File { .. });
+    let is_for_grafana = is_file && is_grafana_provisioning(text);
     let mut encodings = Vec::new();
 
     for (reference, place) in found.references.iter().zip(places(text, found, holder, |_| true)) {
-        if let Some(risk) = place.risk() {
-            let remedy = place.remedy(&risk, &reference.without_encoding());
+        let words = reference.without_encoding();
+        let may_have_dollar = !matches!(reference.encoding, Some(Encoding::Url | Encoding::Base64 | Encoding::None));
+
+        if is_for_grafana && may_have_dollar && !place.is_url_credential() {
+            findings.add(location(reference.line), message::read_by_grafana(&words));
+        } else if let Some(risk) = place.risk() {
+            let remedy = place.remedy(&risk, &words);
             findings.add(location(reference.line), message::no_encoding(reference.encoding.is_some(), &risk, &remedy));
+        } else if let Some(refusal) = place.rare_refusal() {
+            findings.add(location(reference.line), message::rare_value(&refusal, &place.remedy(&refusal, &words)));
         }
 
         let fits = |encoding: &Encoding| encoding.missing_quotes(reference.position, reference.quotes).is_ok();
@@ -95,6 +103,14 @@ pub(super) fn check(
     }
 
     encodings
+}
+
+/// Grafana expands `$NAME` in each value of these files, after it has parsed their YAML.
+fn is_grafana_provisioning(text: &str) -> bool {
+    let has_line = |starts: &[&str]| text.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
+
+    has_line(&["datasources:", "contactPoints:", "notifiers:"]) && has_line(&["apiVersion: 1"])
+        || text.contains("secureJsonData:")
 }
 
 /// The text has no invalid reference. `applies` says whether a named encoding counts.
@@ -123,39 +139,65 @@ fn missing_quotes(reference: &Reference) -> &'static str {
     missing.and_then(Result::ok).unwrap_or_default()
 }
 
-/// Whether a variable has a secret without an encoding, and whether it has nothing else.
-pub(super) fn raw_secret(found: &Found) -> Option<bool> {
-    let reference = found.references.iter().find(|reference| reference.encoding.is_none())?;
-
-    Some(reference.position == Position::WholeValue)
+/// A variable with a secret that `$(NAME)` may not deliver as it is.
+pub(super) struct Expandable {
+    /// Those of the reference, without an encoding.
+    words: String,
+    has_encoding: bool,
+    /// The variable has no other text.
+    is_only_secret: bool,
+    pub(super) may_be_unset: bool,
 }
 
-/// Advises on each `$(NAME)` that puts a secret where it needs escapes. `raw_secret_of` takes the name of a variable.
-pub(super) fn check_expansions(
+impl Expandable {
+    pub(super) fn of(found: &Found) -> Option<Self> {
+        let reference = found.references.iter().find(|one| one.encoding.is_none() || one.may_be_unset())?;
+
+        Some(Self {
+            words: reference.without_encoding(),
+            has_encoding: reference.encoding.is_some(),
+            is_only_secret: reference.position == Position::WholeValue,
+            may_be_unset: reference.may_be_unset(),
+        })
+    }
+
+    fn finding(&self, name: &str, place: &Place) -> Option<Message> {
+        let what = format!("$({name})");
+        if self.may_be_unset {
+            return Some(message::unusable_variable(&expansion::optional_refusal(&what)));
+        }
+
+        let may_change = if self.is_only_secret { !place.keeps_all() } else { place.is_in_url() };
+        let is_certain = place.is_url_credential();
+        (may_change && !self.has_encoding)
+            .then(|| message::raw_expansion(is_certain, &expansion::remedy(&what, &self.words)))
+    }
+}
+
+/// Reports each `$(NAME)` that puts a secret where it needs escapes. `secret_of` takes the name of a variable.
+pub(super) fn check_expansions<'s>(
     container: &Node,
-    raw_secret_of: impl Fn(&str) -> Option<bool>,
+    secret_of: impl Fn(&str) -> Option<&'s Expandable>,
     location: impl Fn(&Node) -> Location,
     findings: &mut Findings,
 ) {
     let env = container.items_at(&["env"]);
     let texts: HashMap<&str, &str> =
         env.iter().filter_map(|one| one.text_at(&["name"]).zip(one.text_at(&["value"]))).collect();
-    let text_of = |name: &str| texts.get(name).copied().filter(|_| raw_secret_of(name).is_none());
+    let text_of = |name: &str| texts.get(name).copied().filter(|_| secret_of(name).is_none());
     let variables = expansion::Variables { text_of: &text_of, encoding_of: &|_| None };
 
     let arguments = Vec::from_iter(["command", "args"].into_iter().flat_map(|field| container.items_at(&[field])));
-    let words = Vec::from_iter(arguments.iter().map(|word| word.text().unwrap_or_default()));
+    let scripts = expansion::scripts(&Vec::from_iter(arguments.iter().map(|word| word.text().unwrap_or_default())));
     let values = env.iter().filter_map(|variable| Some((None, variable.at(&["value"])?)));
 
     for (index, node) in values.chain(arguments.iter().enumerate().map(|(index, node)| (Some(index), *node))) {
         let Some(text) = node.text().filter(|text| text.contains("$(")) else { continue };
-        let is_script = index.is_some_and(|index| expansion::is_script(&words, index));
+        let is_script = index.is_some_and(|index| scripts.contains(&index));
 
         for one in expansion::uses(text, if is_script { expansion::SCRIPT } else { Holder::Variable }, &variables) {
-            let may_change =
-                |is_only_secret| if is_only_secret { !one.place.keeps_all() } else { one.place.is_in_url() };
-            if raw_secret_of(one.name).is_some_and(may_change) {
-                findings.add(location(node), message::raw_expansion(&expansion::remedy(&format!("$({})", one.name))));
+            if let Some(message) = secret_of(one.name).and_then(|secret| secret.finding(one.name, &one.place)) {
+                findings.add(location(node), message);
             }
         }
     }

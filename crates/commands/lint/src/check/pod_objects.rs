@@ -4,13 +4,14 @@ use std::collections::{BTreeSet, HashMap};
 
 use references::all_keys::{self, AllKeys};
 use references::description::Description;
+use references::env_file::{check_object_value, fallback_refusal, override_refusal};
 use references::line::FILES_MAX;
 use references::place::Holder;
 use references::pod::CA_BUNDLES;
 use references::text::{Position, searchable};
 use references::uses::Place as UsePlace;
 
-use super::keys::{Keys, Read};
+use super::keys::{Keys, Read, Reads};
 use super::pod_variables::PodCheck;
 use super::{KeyVariable, places};
 use crate::listing::Unseen;
@@ -24,7 +25,14 @@ impl<'a> PodCheck<'a, '_> {
         let resolved = self.pod.resolved();
         // In an injected pod, a copy has replaced each volume of these objects.
         let hidden = if self.pod.init_container.is_some() { resolved.as_slice() } else { &[] };
-        let (reads, files) = keys.read(self.object.namespace, &description, hidden);
+        let Reads { references: reads, files, overrides } =
+            keys.read(self.object.namespace, &description, &resolved, hidden);
+        for (origin, why) in overrides {
+            let refused = why.map(|why| message::unusable_variable(&override_refusal(&origin, why)));
+            let message = refused.unwrap_or_else(|| message::later_source_wins(&origin));
+            self.results.findings.add(self.pod.location(self.object), message);
+        }
+        self.check_fallbacks(keys, &description);
 
         let named: BTreeSet<&str> = resolved.iter().map(String::as_str).collect();
         let variables: HashMap<&str, _> =
@@ -69,6 +77,28 @@ impl<'a> PodCheck<'a, '_> {
         self.note_missing(keys, &description, &named);
         if self.results.listing.is_some() {
             self.list_unseen(keys, &description, &named);
+        }
+    }
+
+    /// Without its key, an optional variable has the value of `envFrom`.
+    fn check_fallbacks(&mut self, keys: &Keys<'a>, description: &Description) {
+        let optional = self.expandable.iter().filter(|(_, variable)| variable.may_be_unset);
+
+        for target in BTreeSet::from_iter(optional.map(|(target, _)| target)) {
+            let (only, name) = target.split_once('/').unwrap_or(("", target));
+
+            for container in description.containers.iter().filter(|one| only.is_empty() || one.name == only) {
+                let last = container.env_from.iter().rev().find_map(|source| {
+                    let key = name.strip_prefix(&source.prefix)?;
+                    let entries = keys.find(self.object.namespace, &source.object);
+                    Some((entries.into_iter().find(|entry| entry.data.values.contains_key(key))?, key))
+                });
+
+                if let Some((entry, key)) = last.filter(|(entry, key)| entry.has_reference_in(key)) {
+                    let refusal = fallback_refusal(name, &format!("{}, key {key}", entry.data.name));
+                    self.results.findings.add(entry.location(key, 1), message::unusable_variable(&refusal));
+                }
+            }
         }
     }
 
@@ -176,6 +206,10 @@ impl<'a> PodCheck<'a, '_> {
 
         let holder = path.map_or(Holder::Variable, |path| Holder::File { path, key: read.key });
         let text = searchable(&content.bytes);
+        if let (None, Err(why)) = (path, check_object_value(&text)) {
+            return findings.add(read.location(), message::not_for_a_variable(&why));
+        }
+
         let encodings = places::check(&text, read.found, holder, location, &mut self.results.encodings, findings);
         self.results.missing_encodings.add(content.node, encodings);
     }

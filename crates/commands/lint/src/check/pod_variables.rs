@@ -11,11 +11,12 @@ use references::variable::{has_refused_notation, is_plain_sentence, is_valid_nam
 
 use super::init_container::{self, Parts};
 use super::keys::Keys;
+use super::places::Expandable;
 use super::secret_env::{EnvLine, SecretEnv};
 use super::{Change, Results, places};
 use crate::error::InputError;
 use crate::finding::Location;
-use crate::listing::Row;
+use crate::listing::{Row, Store};
 use crate::message::{self, Malformed, Message};
 use crate::object::{Object, PREFIX, our_entry};
 use crate::pod::{Origin, Pod, PodContainer};
@@ -34,14 +35,14 @@ pub(super) struct PodCheck<'a, 'r> {
     pub(super) change: Change<'a>,
     /// Each line of `vault-secret-env` with one whole reference has its `PATH#KEY`.
     pub(super) line_references: HashMap<String, String>,
-    /// By `[CONTAINER/]NAME`, what [`places::raw_secret`] says of each variable.
-    raw_variables: HashMap<String, bool>,
+    /// By `[CONTAINER/]NAME`.
+    pub(super) expandable: HashMap<String, Expandable>,
     /// Those that the policy counts.
     references: usize,
     issued: Issued,
     pub(super) parts: Parts,
-    /// The first source in a variable or an annotation that has a lease, by the form of its path.
-    leased: Option<Source>,
+    /// The sources that have a lease, by the form of their paths.
+    leased: BTreeSet<Source>,
     is_refused: bool,
     pub(super) steps: BTreeSet<String>,
 }
@@ -79,23 +80,23 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             results,
             change,
             line_references: HashMap::new(),
-            raw_variables: HashMap::new(),
+            expandable: HashMap::new(),
             references: 0,
             issued: Issued::default(),
             parts: Parts::new(),
-            leased: None,
+            leased: BTreeSet::new(),
             is_refused: false,
             steps: BTreeSet::new(),
         }
     }
 
-    pub(super) fn run(mut self, keys: &Keys<'a>) -> Result<CheckedPod<'a>, InputError> {
+    pub(super) fn run(mut self, keys: &Keys<'a>, store: Option<&Store>) -> Result<CheckedPod<'a>, InputError> {
         let has_annotations = self.check_annotations();
         for container in self.pod.containers().collect::<Vec<_>>() {
             self.check_variables(&container);
         }
 
-        self.check_lease();
+        self.check_lease(store);
         self.check_tokens();
 
         self.check_objects(keys);
@@ -146,7 +147,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.refuse(location(store.line), message::unparsable(&LineError::TruststoreAsText));
         }
 
-        self.raw_variables.extend(variable.map(str::to_owned).zip(places::raw_secret(found)));
+        self.expandable.extend(variable.map(str::to_owned).zip(Expandable::of(found)));
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
         self.list_all(found);
@@ -154,31 +155,32 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
     pub(super) fn list_all(&mut self, found: &Found) {
         for reference in &found.references {
-            self.list(&reference.source, Some(&reference.key));
+            self.list(&reference.source, Some(&reference.key), reference.is_optional);
         }
     }
 
     fn list_line(&mut self, line: &Line) {
-        match line.needed_keys().as_slice() {
-            [] => self.list(&line.source, None),
-            keys => keys.iter().for_each(|key| self.list(&line.source, Some(key))),
+        let is_optional = line.options.is_optional;
+
+        match line.keys().as_slice() {
+            [] => self.list(&line.source, None, is_optional),
+            keys => keys.iter().for_each(|key| self.list(&line.source, Some(key), is_optional)),
         }
     }
 
-    fn list(&mut self, source: &Source, key: Option<&str>) {
+    fn list(&mut self, source: &Source, key: Option<&str>, is_optional: bool) {
         self.issued.add(source, key);
-        if self.leased.is_none() && looks_leased(source) {
-            self.leased = Some(source.clone());
-        }
+        self.leased.extend(looks_leased(source).then(|| source.clone()));
 
         if let Some(listing) = &mut self.results.listing {
-            listing.insert(Row::new(self.object, &self.pod, source, key));
+            listing.insert(Row::new(self.object, &self.pod, source, key, is_optional));
         }
     }
 
     /// The policy `injection/workloads.yaml` has the same rule. It sees no object, so this runs before their check.
-    fn check_lease(&mut self) {
-        let Some(source) = &self.leased else { return };
+    fn check_lease(&mut self, store: Option<&Store>) {
+        let is_leased = |source: &&Source| !store.is_some_and(|store| store.contains(source));
+        let Some(source) = self.leased.iter().find(is_leased) else { return };
         let pod = &self.pod;
 
         let is_template = !pod.path.is_empty() && pod.origin != Origin::Operator && pod.init_container.is_none();
@@ -286,7 +288,12 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.results.remember(&search(line.split_once('=').unwrap_or_default().1), |_| location.clone());
 
             match Line::parse(line, line::file, &pod_variable) {
-                Ok(Some(line)) => self.list_line(&line),
+                Ok(Some(line)) => {
+                    if line.options.has_unknown_reader(&line.target) {
+                        self.results.findings.add(location, message::dot_env_without_reader());
+                    }
+                    self.list_line(&line);
+                }
                 Ok(None) => {}
                 Err(error) => self.results.findings.add(location, message::unparsable(&error)),
             }
@@ -374,18 +381,18 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
     /// After all variables, because a text may use any of them.
     fn check_expansions(&mut self) {
-        if self.raw_variables.is_empty() || self.pod.option("literal-env") == Some("true") {
+        if self.expandable.is_empty() || self.pod.option("literal-env") == Some("true") {
             return;
         }
 
         for container in self.pod.containers() {
-            let raw_secret_of = |name: &str| {
-                let of_container = self.raw_variables.get(&format!("{}/{name}", container.name));
-                of_container.or(self.raw_variables.get(name)).copied()
+            let secret_of = |name: &str| {
+                let of_container = self.expandable.get(&format!("{}/{name}", container.name));
+                of_container.or(self.expandable.get(name))
             };
             let location = |node: &Node| Location::new(self.object, node, &format!("container {}", container.name), 1);
 
-            places::check_expansions(container.node, raw_secret_of, location, &mut self.results.findings);
+            places::check_expansions(container.node, secret_of, location, &mut self.results.findings);
         }
     }
 

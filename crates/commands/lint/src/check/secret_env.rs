@@ -20,8 +20,8 @@ static JOINED_LINES: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 #[derive(Default)]
-pub(super) struct SecretEnv<'a> {
-    pub(super) lines: Vec<EnvLine<'a>>,
+pub(crate) struct SecretEnv<'a> {
+    pub(crate) lines: Vec<EnvLine<'a>>,
     pub(super) errors: Vec<(usize, Malformed)>,
     /// For each variable, the containers that its lines name.
     targets: HashMap<&'a str, HashSet<Option<&'a str>>>,
@@ -29,17 +29,17 @@ pub(super) struct SecretEnv<'a> {
     selected: HashSet<&'a str>,
 }
 
-pub(super) struct EnvLine<'a> {
-    pub(super) number: usize,
+pub(crate) struct EnvLine<'a> {
+    pub(crate) number: usize,
     /// The text before `=`.
-    pub(super) target: &'a str,
+    pub(crate) target: &'a str,
     /// The policy makes this the variable's value.
-    pub(super) value: Zeroizing<String>,
+    pub(crate) value: Zeroizing<String>,
     pub(super) seems_joined: bool,
 }
 
 impl<'a> SecretEnv<'a> {
-    pub(super) fn of(pod: &Pod<'a>) -> Self {
+    pub(crate) fn of(pod: &Pod<'a>) -> Self {
         let selected = pod.option("containers").unwrap_or_default().split(',').map(str::trim);
         let mut env = Self { selected: selected.filter(|name| !name.is_empty()).collect(), ..Self::default() };
         let containers: HashSet<_> = pod.containers().map(|container| container.name).collect();
@@ -87,9 +87,14 @@ impl<'a> SecretEnv<'a> {
         if has_comment && unquoted.is_none() { Err(Malformed::Comment) } else { Ok(()) }
     }
 
+    /// Whether a line without a prefix applies to this container.
+    pub(crate) fn selects(&self, container: &str) -> bool {
+        self.selected.is_empty() || self.selected.contains(container)
+    }
+
     /// Whether a line replaces this variable.
     pub(super) fn defines(&self, container: &str, name: &str) -> bool {
-        let is_selected = self.selected.is_empty() || self.selected.contains(container);
+        let is_selected = self.selects(container);
         let Some(containers) = self.targets.get(name) else { return false };
         containers.contains(&Some(container)) || is_selected && containers.contains(&None)
     }

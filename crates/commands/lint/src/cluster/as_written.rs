@@ -1,6 +1,6 @@
 //! Takes back what admission has added to a pod. An operator's pod and a bare pod have no template that lint could check.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use references::description::{Description, VolumeSource};
 use references::pod::SECRET_VARIABLES;
@@ -76,6 +76,17 @@ fn restore_variables(container: &mut Value, references: &HashMap<&str, String>, 
     let container_name = text(container, "name").to_owned();
     let target = |name: &str| format!("{container_name}/{name}");
     let is_ours = |variable: &Value| variable["valueFrom"]["fileKeyRef"]["volumeName"] == "vault-env";
+
+    // Of the three definitions of a reference, the first stays.
+    let mut seen = HashSet::new();
+    let mut variables = Vec::from_iter(items(container, "env").map(Value::take));
+    variables.retain(|variable| {
+        let name = text(variable, "name");
+        !references.contains_key(target(name).as_str()) || seen.insert(name.to_owned())
+    });
+    if !variables.is_empty() {
+        container["env"] = variables.into();
+    }
 
     for variable in items(container, "env") {
         let name = text(variable, "name").to_owned();

@@ -66,6 +66,7 @@ fn check(snapshot: &Snapshot, flags: &Flags) -> Result<Report, InputError> {
         used: Budget::default(),
         allowed_unread: &flags.allow_unread,
         without_references: &[],
+        store: flags.store.as_ref(),
         lists_references: true,
     };
     let mut report = Check::start(&objects, &options)?.finish()?;

@@ -19,7 +19,7 @@ const UNMERGED_FIELD: &str = "/unmergedPodSpec";
 pub(super) fn patches(check: &Check<'_>, login: &Login) -> String {
     let mut patches: Vec<Value> = check.changes.iter().flat_map(|change| patches_of(change, login)).collect();
     patches.extend(check.decodings.iter().map(|edit| merge_patch(edit.object, patch::data(edit))));
-    patches.extend(check.unmarked.iter().map(|object| merge_patch(object, patch::mark())));
+    patches.extend(check.unmarked.iter().map(|object| merge_patch(object, patch::mark(object))));
 
     block(&json!({"patches": patches}))
 }

@@ -1,5 +1,6 @@
 //! `--fix`: adds to each pod template and each reference what it lacks, and checks the result.
 
+pub(crate) mod all_keys;
 mod kustomize;
 mod patch;
 mod splice;
@@ -100,7 +101,7 @@ fn changes<'a>(check: &Check<'a>, login: &Login) -> Changes<'a> {
 
     add_data(&mut changes, &check.decodings);
     for object in &check.unmarked {
-        changes.of(object).merge(object.node, &patch::mark());
+        changes.of(object).merge(object.node, &patch::mark(object));
     }
     for change in &check.changes {
         add_change(changes.of(change.object), change, login);

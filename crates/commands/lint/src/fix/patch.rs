@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::check::{Change, DataEdit, KeyVariable};
-use crate::object::{MARK, PREFIX};
+use crate::object::{MARK, Object, PREFIX};
 use crate::pod::{LOGINS, PodContainer};
 
 /// The longest value of a label in Kubernetes.
@@ -59,8 +59,15 @@ pub(super) fn data(edit: &DataEdit<'_>) -> Value {
     json!({edit.field: {&edit.key: *edit.value}})
 }
 
-pub(super) fn mark() -> Value {
-    json!({"metadata": {"annotations": {format!("{PREFIX}{}", MARK.0): MARK.1}}})
+/// The API server finds a Secret only by a label, when it checks a workload that reads it.
+pub(super) fn mark(object: &Object<'_>) -> Value {
+    let mark = json!({format!("{PREFIX}{}", MARK.0): MARK.1});
+    let mut metadata = json!({"annotations": mark});
+    if object.kind == "Secret" {
+        metadata["labels"] = mark;
+    }
+
+    json!({"metadata": metadata})
 }
 
 fn is_label_value(role: &str) -> bool {

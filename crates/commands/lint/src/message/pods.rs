@@ -153,7 +153,8 @@ pub(crate) fn too_many_copied_files() -> Message {
 
 pub(crate) fn lease_ends(path: &dyn Display) -> Message {
     let remedy = "Give the pod template the annotation pod.boostport.com/vault-on-change: restart. If they need no \
-                  renewal, give it pod.boostport.com/vault-keep: \"false\".";
+                  renewal, give it pod.boostport.com/vault-keep: \"false\". If the path is in the installation's KV \
+                  store, add --store MOUNT to this command.";
 
     error(
         "refused-pod",

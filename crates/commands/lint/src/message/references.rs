@@ -4,8 +4,11 @@ use std::fmt::Display;
 
 use ::references::place::Refusal;
 
-use super::{IGNORE, Malformed, Message, OWN_SECRET, advice, error, unchecked};
+use super::{IGNORE, Malformed, Message, OWN_SECRET, advice, error, note, unchecked};
 use crate::object::ObjectName;
+
+/// Only `--cluster` shows these notes.
+pub(crate) const DEPENDS_ON_VALUE: &str = "depends-on-value";
 
 pub(crate) fn malformed(kind: Malformed) -> Message {
     match kind {
@@ -114,6 +117,7 @@ pub(crate) fn no_encoding(has_one: bool, risk: &Refusal, remedy: &str) -> Messag
     let cause = match risk {
         Refusal::UnknownFormat if has_one => "The encoding does not cover this place",
         Refusal::UnknownFormat => "The format of this place is unknown",
+        Refusal::UrlReader => "Only some programs decode such a URL",
         _ => "The reference is a setting or in quotes inside a string",
     };
 
@@ -122,9 +126,61 @@ pub(crate) fn no_encoding(has_one: bool, risk: &Refusal, remedy: &str) -> Messag
     if has_one { advice("wrong-encoding", cause, remedy) } else { advice("no-encoding", cause, remedy) }
 }
 
-pub(crate) fn raw_expansion(remedy: &str) -> Message {
+/// `is_in_url`: the pod starts with some values there that a driver reads in another way.
+pub(crate) fn raw_expansion(is_in_url: bool, remedy: &str) -> Message {
+    let remedy = format!("{remedy}.");
+    if is_in_url {
+        let cause =
+            "The kubelet puts a secret into this URL without percent-encoding. Many drivers then read + as a space.";
+        return error("not-encoded", cause, remedy);
+    }
+
     let cause = "The kubelet puts a secret here without escapes, so a value with a special character stops the pod.";
-    advice("no-encoding", cause, format!("{remedy}."))
+    advice("no-encoding", cause, remedy)
+}
+
+/// The init container prints the same text, whose first sentence is the cause.
+pub(crate) fn unusable_variable(text: &str) -> Message {
+    let (cause, remedy) = text.split_once(". ").unwrap_or_default();
+
+    error("not-for-a-variable", format!("{cause}."), format!("{remedy}."))
+}
+
+pub(crate) fn not_for_a_variable(text: &str) -> Message {
+    unusable_variable(&format!("The init container cannot give a variable this value, because {text}"))
+}
+
+pub(crate) fn read_by_grafana(reference: &str) -> Message {
+    let cause = "Grafana expands each $ in the values of its provisioning, so it would read k3 for k3$Xy9z.";
+    let remedy = format!(
+        "Write $NAME here, without braces, and give vault-secret-env the line NAME={reference}. If Grafana does not read \
+         this file, add encode=none to the reference."
+    );
+    error("not-encoded", cause, remedy)
+}
+
+pub(crate) fn rare_value(refusal: &Refusal, remedy: &str) -> Message {
+    let cause = match refusal {
+        Refusal::MaybeEncoded => "The pod does not start if this value looks percent-encoded, as k3%2F does.",
+        _ => "The pod does not start if this value has a $ before a letter, a digit or _.",
+    };
+
+    note(DEPENDS_ON_VALUE, cause, format!("{remedy}."))
+}
+
+pub(crate) fn dot_env_without_reader() -> Message {
+    let cause = "The pod does not start if a dotenv library would change a value of this secret, such as one with $.";
+    let remedy = "If dotenv or python-dotenv reads the file, add encode=dotenv. If a shell reads it, add encode=shell.";
+
+    note(DEPENDS_ON_VALUE, cause, remedy)
+}
+
+pub(crate) fn later_source_wins(origin: &str) -> Message {
+    let cause = format!(
+        "A variable gets {origin} from envFrom, although its optional definition in env names an earlier source."
+    );
+
+    note(DEPENDS_ON_VALUE, cause, "To take the earlier source, remove optional from that definition.")
 }
 
 pub(crate) fn not_decoded() -> Message {

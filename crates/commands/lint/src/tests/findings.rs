@@ -219,7 +219,7 @@ fn variable_gets_advice_only_where_it_can_fail() {
     for (value, options) in [("db://app:R@db", ""), ("Bearer R", ""), ("db://app:$(P)@db", " encode=url")] {
         assert_eq!(with(value, options), NONE, "{value}");
     }
-    for value in ["Server=db;Password=R", "db://app:$(P)@db", "Server=db;Password=$(P)"] {
+    for value in ["Server=db;Password=R", "Server=db;Password=$(P)"] {
         assert_eq!(with(value, ""), ["no-encoding"], "{value}");
     }
 }

@@ -20,7 +20,10 @@ spec:
 ---
 kind: Secret # kept
 apiVersion: v1
-metadata: {name: db, annotations: {pod.boostport.com/vault-references: allowed}}
+metadata:
+  name: db
+  labels: {pod.boostport.com/vault-references: allowed}
+  annotations: {pod.boostport.com/vault-references: allowed}
 stringData:   {A: 'vault:secret/a#k'}
 ";
 

@@ -1,5 +1,6 @@
 //! Small manifests in the shapes of public charts, through the command's flags.
 
+mod all_keys;
 mod findings;
 mod fix;
 mod input;
@@ -9,6 +10,7 @@ mod output;
 mod policies;
 mod readers;
 mod unchecked;
+mod values;
 mod vault_policy;
 
 use base64::Engine as _;

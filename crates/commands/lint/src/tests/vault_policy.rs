@@ -63,11 +63,10 @@ fn store_replaces_the_tilde() {
 }
 
 #[test]
-fn invalid_or_unused_store_is_refused() {
+fn invalid_store_is_refused() {
     for store in ["--store=", "--store=a/..", "--store=sys"] {
         assert!(Cli::try_parse_from(["lint", "--references", store]).is_err(), "{store}");
     }
-    assert!(Cli::try_parse_from(["lint", "--store=secret"]).is_err());
 }
 
 #[test]

@@ -13,7 +13,7 @@ pub(crate) fn report(release: &Release, answers: &Answers) -> Report {
     let mut of_unknown_engines = BTreeSet::new();
 
     for reference in &release.references {
-        match verdicts::of_release(&reference.source, reference.key.as_deref(), answers) {
+        match verdicts::of_release(&reference.source, reference.key.as_deref(), reference.optional, answers) {
             ReleaseCheck::Checked(verdict) => rows.add(&name(&reference.workload), None, verdict),
             ReleaseCheck::OtherEngine => of_other_engines += 1,
             ReleaseCheck::UnknownEngine => _ = of_unknown_engines.insert(path_of(&reference.source)),

@@ -7,7 +7,7 @@ use util::output::{EXIT_OK, fail, print};
 
 use super::free_cluster::{self, Claim};
 use super::values::{self, Source};
-use super::{adopt, sample, trust};
+use super::{adopt, guard, sample, trust};
 use crate::failure::{Failure, Result, refuse};
 use crate::file::{Application, Draft, File, Installation, PRODUCT, STATIC_MOUNT, write};
 use crate::flags::Init;
@@ -265,6 +265,9 @@ impl<'a> Start<'a> {
                 }
                 plan.add(FIRST_MOUNTS, format!("enable JWT auth at auth/{mount}"), wanted::enable_auth(&mount, body));
             }
+        }
+        if self.flags.wishes.rebuilt {
+            guard::add(file, seen, trust::KEYS, &mut plan);
         }
         if file.id_mount() == file.name() && seen.auth_mount(file.name())?.is_none() {
             wanted::approle_mount(file, &mut plan, APPROLE_MOUNT);

@@ -3,6 +3,7 @@
 mod adopt;
 pub(crate) mod apply;
 mod free_cluster;
+mod guard;
 pub(crate) mod init;
 pub(crate) mod let_in;
 pub(crate) mod lock_out;

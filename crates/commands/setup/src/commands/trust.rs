@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::free_cluster::{self, Claim};
+use super::guard;
 use crate::failure::{Result, refuse};
 use crate::file::{Draft, File, write};
 use crate::flags::{Keys, Trust};
@@ -39,7 +40,14 @@ pub(crate) async fn run(flags: &Trust, report: &mut Report) -> Result<()> {
         return write_cluster_uid(&draft, &file, &mut session).await;
     }
 
-    let plan = session.decide(|seen| plan(&file, seen, &flags.keys, flags.rebuilt)).await?;
+    let plan = session.decide(|seen| {
+        let mut plan = plan(&file, seen, &flags.keys, flags.rebuilt)?;
+        if flags.rebuilt {
+            guard::add(&file, seen, KEYS, &mut plan);
+        }
+        Ok(plan)
+    });
+    let plan = plan.await?;
     if session.propose(&plan).await? && !plan.stages.is_empty() {
         session.apply(&plan).await?;
         proofs::cluster(&file, &session.servers, &mut session.seen, proofs::DEFAULT).await?;

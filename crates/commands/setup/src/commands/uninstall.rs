@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use super::guard;
 use super::remove::delete_own_policy;
 use crate::failure::{Result, refuse};
 use crate::file::{File, PRODUCT};
@@ -54,7 +55,7 @@ fn in_cluster(file: &File, seen: &Observed, plan: &mut Plan) -> Result<()> {
     check_release_is_gone(file, seen)?;
 
     for kind in ["validatingadmissionpolicybindings", "validatingadmissionpolicies"] {
-        for name in ["validation", "role-validation"] {
+        for name in ["validation", "role-validation"].into_iter().chain(guard::NAMES) {
             let path = format!("{ADMISSION}/{kind}/{namespace}-{service}-{name}");
             if seen.cluster(&path)?.is_some() {
                 plan.add(CLUSTER, format!("delete {kind}/{namespace}-{service}-{name}"), Action::DeleteObject { path });

@@ -2,7 +2,7 @@
 //!
 //! Must never happen: a file that is half written, or that means something else than was intended.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 
 use serde::Serialize;
@@ -112,31 +112,11 @@ fn end_of_key(lines: &[String], start: usize) -> usize {
 
 /// Finds a directory that is missing or read-only before Vault is changed.
 pub(crate) fn check_writable(path: &str) -> Result<()> {
-    temporary_beside(Path::new(path)).map(drop).map_err(|error| cannot_write(path, &error))
+    util::files::temporary_beside(Path::new(path)).map(drop).map_err(|error| cannot_write(path, &error))
 }
 
 pub(crate) fn save(path: &str, text: &str) -> Result<()> {
-    // A link keeps pointing to its file.
-    let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.into());
-    let write = || {
-        let mut file = temporary_beside(&target)?;
-        file.write_all(text.as_bytes())?;
-        if let Ok(old) = target.metadata() {
-            file.as_file().set_permissions(old.permissions())?;
-        }
-
-        file.as_file().sync_all()?;
-        file.persist(&target).map(drop).map_err(|error| error.error)
-    };
-
-    write().map_err(|error| cannot_write(path, &error))
-}
-
-fn temporary_beside(path: &Path) -> io::Result<tempfile::NamedTempFile> {
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let readable = std::os::unix::fs::PermissionsExt::from_mode(0o666);
-
-    tempfile::Builder::new().permissions(readable).tempfile_in(directory.unwrap_or(Path::new(".")))
+    util::files::replace(Path::new(path), text).map_err(|error| cannot_write(path, &error))
 }
 
 fn cannot_write(path: &str, error: &io::Error) -> Failure {

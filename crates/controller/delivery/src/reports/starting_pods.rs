@@ -100,6 +100,9 @@ fn warnings(pod: &Pod, now: Timestamp) -> Vec<Announcement> {
         warnings.extend(place.map(|place| Announcement::FromPod(warning, place)));
     }
 
+    let failure = pod.failure_message().and_then(wire::failed_start::text);
+    warnings.extend(failure.map(|text| Announcement::StartFailed(text.replace(char::is_control, " "))));
+
     if let Some(seconds) = wire::report::parse_expiry(message)
         && !pod.has_keep
     {

@@ -385,7 +385,7 @@ impl Entry {
         }
         if self.report.certificate_expired && !self.announced.certificate_expired {
             self.announced.certificate_expired = true;
-            let place = "a key, which the log of keep names,".to_owned();
+            let place = "a key, which the log of vault-keep names,".to_owned();
             return Some(Announcement::FromPod(Warning::CertificateExpired, place));
         }
 

@@ -158,6 +158,22 @@ fn oversight_is_seen_in_metadata_and_arguments() {
 }
 
 #[test]
+fn missing_role_id_is_an_oversight() {
+    for (message, is_missing) in [
+        ("couldn't find key web in ConfigMap shop/kubernetes-vault-role-ids", true),
+        ("configmap \"kubernetes-vault-role-ids\" not found", true),
+        ("couldn't find key other in ConfigMap shop/settings", false),
+    ] {
+        let mut object = mk_pod(&json!({}));
+        object["metadata"]["labels"] = json!({ROLE_ANNOTATION: "web"});
+        object["status"]["initContainerStatuses"] =
+            json!([{"name": "install", "state": {"waiting": {"message": message}}}]);
+
+        assert_eq!(read(object).oversight, is_missing.then(|| Oversight::NoRoleId("web".into())), "{message}");
+    }
+}
+
+#[test]
 fn both_annotations_are_read() {
     let pod = read(mk_pod(&Value::Null));
     let role_request = pod.role_request.unwrap();

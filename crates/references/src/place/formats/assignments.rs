@@ -3,10 +3,9 @@
 use std::ops::Range;
 
 use crate::encoding::Encoding;
-use crate::place::REFERENCE;
+use crate::place::span::{Span, lines};
 use crate::place::syntax::Syntax;
-use crate::place::tokens::{Span, closing, lines};
-use crate::text::Quotes;
+use crate::quotes::{Quotes, REFERENCE, closing};
 
 const THREE_QUOTES: &str = "\"\"\"";
 

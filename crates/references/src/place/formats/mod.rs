@@ -2,15 +2,27 @@
 
 mod assignments;
 mod programs;
+pub(super) mod unknown;
 mod xml;
 pub(super) mod yaml;
 
 use serde::de::IgnoredAny;
 
-use super::tokens::Span;
-use super::{Holder, REFERENCE};
+use super::dotenv;
+use super::span::Span;
 use crate::encoding::Encoding;
-use crate::text::Quotes;
+use crate::quotes::{Quotes, REFERENCE};
+
+/// What the application gets the text as.
+#[derive(Clone, Copy)]
+pub enum Holder<'a> {
+    /// `key`: that of the Secret or ConfigMap. A volume may give the file another `path`.
+    File {
+        path: &'a str,
+        key: &'a str,
+    },
+    Variable,
+}
 
 /// Returns the format that the name or the first line states. `.conf` and `.ini` have many formats, and state none.
 pub(super) fn told_by(holder: Holder<'_>, text: &str) -> Option<Encoding> {
@@ -37,6 +49,7 @@ fn by_name(path: &str, text: &str) -> Option<Encoding> {
         "php" => Encoding::Php,
         "env" => Encoding::Dotenv,
         "cnf" if is_of_mysql() => Encoding::Mysql(Quotes::Unclear),
+        _ if dotenv::has_usual_name(&name) => Encoding::Dotenv,
         _ => return None,
     })
 }
@@ -57,6 +70,11 @@ fn by_content(text: &str) -> Option<Encoding> {
     } else {
         None
     }
+}
+
+/// Whether dotenv-expand may read the text.
+pub(super) fn is_dot_env(holder: Holder<'_>) -> bool {
+    matches!(holder, Holder::File { path, key } if dotenv::has_usual_name(path) || dotenv::has_usual_name(key))
 }
 
 /// JavaScript and Python read the escapes of JSON in both kinds of quotes.

@@ -4,24 +4,19 @@
 
 use std::ops::Range;
 
+use zeroize::Zeroizing;
+
+use super::unknown;
 use crate::encoding::Encoding;
+use crate::place::span::{Span, here_document, lines, span_at, tokens};
 use crate::place::syntax::Syntax;
-use crate::place::tokens::{Grammar, Kind, Span, here_document, lines, span_at, tokens};
-use crate::place::{REFERENCE, unknown};
-use crate::text::Quotes;
-use crate::text::quotes::Reader;
-
-const TOML: Grammar = Grammar { comments: &[("#", "\n")], has_escapes_in_single_quotes: false };
-
-/// Many programs also allow these comments in JSON.
-const PHP: Grammar =
-    Grammar { comments: &[("#", "\n"), ("//", "\n"), ("/*", "*/")], has_escapes_in_single_quotes: true };
+use crate::quotes::{self, Grammar, Kind, Quotes, REFERENCE};
 
 pub(super) fn json_or_toml(text: &str, format: Encoding) -> Vec<Span> {
     let is_toml = format == Encoding::Toml;
     let mut spans = Vec::new();
 
-    for (kind, content) in tokens(text, 0..text.len(), if is_toml { TOML } else { PHP }) {
+    for (kind, content) in tokens(text, 0..text.len(), if is_toml { Grammar::Toml } else { Grammar::Php }) {
         let string = &text[content.clone()];
         let has_only_references = string.chars().all(|c| c == REFERENCE || c.is_whitespace());
 
@@ -40,7 +35,7 @@ pub(super) fn json_or_toml(text: &str, format: Encoding) -> Vec<Span> {
             Kind::Long(Quotes::Single) if is_toml && (has_only_references || !string.contains('\n')) => {
                 spans.push(Span::new(text, content, Syntax::TomlLongLiteral).within(Quotes::Single));
             }
-            Kind::Quoted(_) | Kind::Long(_) => {}
+            Kind::Quoted(_) | Kind::Long(_) | Kind::Unclosed(_) => {}
         }
     }
 
@@ -70,49 +65,53 @@ pub(super) fn php(text: &str) -> Vec<Span> {
         }
         _ => None,
     };
-    tokens(text, 0..end, PHP).into_iter().filter_map(to_span).collect()
+    tokens(text, 0..end, Grammar::Php).into_iter().filter_map(to_span).collect()
 }
 
 pub(super) fn shell(text: &str, is_named: bool) -> Vec<Span> {
     let of_lines = unknown::spans(text);
-    let mut reader = Reader::default();
+    let script = without_here_documents(text);
+    let mut references = quotes::in_script(&script).into_iter().peekable();
     let mut spans = Vec::new();
     // All references in one string share its span.
     let mut string_end = 0;
-    // The word that ends the current here-document.
-    let mut delimiter = None;
 
-    for (start, line) in lines(text) {
-        if let Some(word) = delimiter {
-            delimiter = delimiter.filter(|_| line.trim() != word);
-            continue;
-        }
-
+    for (start, line) in lines(&script) {
         // These programs read escapes of their own.
         let has_format = is_named || !unknown::runs(line, "sed") && !unknown::runs(line, "printf");
 
-        let mut read = 0;
-        for (index, _) in line.match_indices(REFERENCE) {
-            reader.read(&line[read..index]);
-            read = index;
-
-            let offset = start + index;
+        while let Some((offset, quotes)) = references.next_if(|(offset, _)| *offset < start + line.len()) {
             let Some(token) = span_at(&of_lines, offset).filter(|_| has_format && string_end <= offset) else {
                 continue;
             };
 
-            spans.extend(shell_span(text, offset, reader.quotes(), token, is_named));
-            if token.quotes != Quotes::None && token.quotes == reader.quotes() {
+            spans.extend(shell_span(text, offset, quotes, token, is_named));
+            if token.quotes != Quotes::None && token.quotes == quotes {
                 string_end = token.content.end;
             }
         }
-
-        reader.read(&line[read..]);
-        reader.read("\n");
-        delimiter = here_document(line).map(|(word, _)| word);
     }
 
     spans
+}
+
+/// The quotes in a here-document are text, so its lines become empty. All offsets stay.
+fn without_here_documents(text: &str) -> Zeroizing<String> {
+    let mut script = Zeroizing::new(String::with_capacity(text.len()));
+    // The word that ends the current here-document.
+    let mut delimiter = None;
+
+    for line in text.split_inclusive('\n') {
+        if let Some(word) = delimiter {
+            delimiter = delimiter.filter(|_| line.trim() != word);
+            script.extend(std::iter::repeat_n('\n', line.len()));
+        } else {
+            delimiter = here_document(line.trim_end_matches(['\n', '\r'])).map(|(word, _)| word);
+            script.push_str(line);
+        }
+    }
+
+    script
 }
 
 /// `token` is what its line alone shows of the place.

@@ -1,9 +1,8 @@
 //! The texts and attributes of XML.
 
-use crate::place::REFERENCE;
+use crate::place::span::Span;
 use crate::place::syntax::Syntax;
-use crate::place::tokens::{Span, until};
-use crate::text::Quotes;
+use crate::quotes::{Quotes, REFERENCE, until};
 
 const CDATA: &str = "<![CDATA[";
 

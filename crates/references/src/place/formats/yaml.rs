@@ -1,17 +1,15 @@
 //! The scalars of YAML. A parser would refuse the templates that some programs read as YAML.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::place::syntax::{Syntax, breaks_line, is_number_or_flag};
-use crate::place::tokens::{Span, closing, lines, until};
-use crate::place::{Edges, REFERENCE};
-use crate::text::Quotes;
+use crate::place::span::{Span, lines};
+use crate::place::syntax::Syntax;
+use crate::place::yaml::{Block, is_word_end};
+use crate::quotes::{Quotes, REFERENCE, closing, until};
 
-/// A plain scalar cannot start with these.
-const INDICATORS: &str = ",[]{}#&*!|>'\"%@`";
-
-/// YAML 1.1 reads these as null, a Boolean or a special value, in some letter cases.
-const WORDS: [&str; 14] = ["null", "~", "y", "n", "yes", "no", "on", "off", "true", "false", ".inf", ".nan", "=", "<<"];
+/// A block may hold another YAML file. Each level reads its text again.
+const BLOCK_LEVELS_MAX: usize = 4;
 
 struct Scanner<'a> {
     text: &'a str,
@@ -22,17 +20,59 @@ struct Scanner<'a> {
     /// The column of the last key or dash. A scalar continues on the lines that start to the right of it.
     parent: Option<usize>,
     spans: Vec<Span>,
+    /// The header and the content of each block.
+    blocks: Vec<(Range<usize>, Range<usize>)>,
 }
 
 pub(super) fn spans(text: &str) -> Vec<Span> {
-    let offset = text.len() - wire::byte_order_mark::strip(text).len();
-    let mut scanner = Scanner { text, offset, line_start: offset, depth: 0, parent: None, spans: Vec::new() };
+    scan(text, start_of(text)).spans
+}
+
+/// Returns the block around each reference that has one, by the reference's offset.
+pub(in crate::place) fn blocks(text: &str) -> BTreeMap<usize, Block> {
+    let mut found = BTreeMap::new();
+    add_blocks(text, start_of(text), 1, &mut found);
+    found
+}
+
+fn add_blocks(text: &str, start: usize, level: usize, found: &mut BTreeMap<usize, Block>) {
+    for (header, content) in scan(text, start).blocks {
+        let inside = &text[content.clone()];
+        let first_line = inside.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
+        let block = Block {
+            indent: first_line.len() - first_line.trim_start_matches(' ').len(),
+            keeps_lines: text[header.clone()].starts_with('|'),
+            has_only_references: inside.chars().all(|c| c == REFERENCE || c.is_whitespace()),
+            dashes: Vec::new(),
+        };
+
+        for offset in inside.match_indices(REFERENCE).map(|(index, _)| content.start + index) {
+            let mut dashes = found.remove(&offset).map_or_default(|outer| outer.dashes);
+            if offset + 1 == content.end {
+                dashes.extend(text[header.clone()].find('-').map(|index| header.start + index));
+            }
+            found.insert(offset, Block { dashes, ..block.clone() });
+        }
+
+        if block.keeps_lines && !block.has_only_references && level < BLOCK_LEVELS_MAX {
+            add_blocks(&text[..content.end], content.start, level + 1, found);
+        }
+    }
+}
+
+fn start_of(text: &str) -> usize {
+    text.len() - wire::byte_order_mark::strip(text).len()
+}
+
+fn scan(text: &str, offset: usize) -> Scanner<'_> {
+    let mut scanner =
+        Scanner { text, offset, line_start: offset, depth: 0, parent: None, spans: Vec::new(), blocks: Vec::new() };
 
     while let Some(c) = text[scanner.offset..].chars().next() {
         scanner.offset = scanner.token(c);
     }
 
-    scanner.spans
+    scanner
 }
 
 impl Scanner<'_> {
@@ -147,7 +187,6 @@ impl Scanner<'_> {
         (indent.len() > self.parent? && !rest.is_empty() && !rest.starts_with('#')).then_some(next)
     }
 
-    /// A block with other text than references is a file of its own, whose format is unknown.
     fn block(&mut self) -> usize {
         let text = self.text;
         let start = until(text, self.offset, "\n");
@@ -163,87 +202,10 @@ impl Scanner<'_> {
             end = start + offset + line.len();
         }
 
-        if text[start..end].chars().all(|c| c == REFERENCE || c.is_whitespace()) {
-            let syntax = Syntax::YamlBlock {
-                indent: indent.unwrap_or_default(),
-                keeps_lines: header.starts_with('|'),
-                keeps_last_break: !header.contains('-'),
-            };
-            self.add(start..end, syntax, Quotes::None);
+        if text[start..end].contains(REFERENCE) {
+            self.blocks.push((self.offset..self.offset + header.len(), start..end));
         }
 
         end
     }
-}
-
-fn is_word_end(rest: &str) -> bool {
-    rest.chars().next().is_none_or(|c| c.is_ascii_whitespace())
-}
-
-/// Whether the value may lose white space next to a line break, or leave an empty line.
-pub(in crate::place) fn is_folded(value: &str, edges: Edges) -> bool {
-    let [before, after] = [edges.before, edges.after].map(|edge| edge.is_some_and(char::is_whitespace));
-
-    before && value.starts_with([' ', '\t'])
-        || after && value.ends_with([' ', '\t'])
-        || before && after && value.is_empty()
-}
-
-/// Whether a plain scalar reads this value as it is.
-pub(in crate::place) fn holds_plain(value: &str, edges: Edges, is_in_brackets: bool) -> bool {
-    let is_open = |edge: Option<char>| edge.is_none_or(|c| c.is_whitespace() || c == REFERENCE);
-    let has_bad_start = is_open(edges.before) && value.starts_with([' ', '#'])
-        || edges.before == Some(':') && value.starts_with(' ')
-        || edges.before.is_none() && !can_start_plain(value, is_in_brackets);
-    let has_bad_end = is_open(edges.after) && value.ends_with([' ', ':'])
-        || is_open(edges.after) && edges.before == Some(':') && value.is_empty()
-        || matches!(edges.after, Some('\n' | '\r')) && is_folded(value, edges)
-        || edges.after == Some('#') && value.ends_with(' ');
-
-    let is_special = |c| breaks_line(c) || c == '\t' || is_in_brackets && ",[]{}?".contains(c);
-    let has_bad_middle = value.contains(is_special) || value.contains(": ") || value.contains(" #");
-
-    !(has_bad_start || has_bad_end || has_bad_middle || edges.is_whole() && has_other_type(value))
-}
-
-fn can_start_plain(value: &str, is_in_brackets: bool) -> bool {
-    match value.chars().next() {
-        // At the start of a line, these end the document.
-        _ if value.starts_with("--- ") || value.starts_with("... ") => false,
-        Some(':') if is_in_brackets => false,
-        Some('-' | '?' | ':') => !is_word_end(&value[1..]),
-        Some(first) => !INDICATORS.contains(first),
-        None => false,
-    }
-}
-
-/// Whether a parser may read something else than this text, as for `null`, `0123` or `1e3`.
-fn has_other_type(value: &str) -> bool {
-    let unsigned = value.trim_start_matches(['+', '-']).to_ascii_lowercase();
-    let digits = unsigned.replace('_', "");
-
-    let has_base = ["0x", "0o", "0b"].iter().any(|start| digits.starts_with(start))
-        && digits[2..].bytes().all(|byte| byte.is_ascii_hexdigit());
-    let is_decimal = digits.parse::<f64>().is_ok() && digits.starts_with(|c: char| c.is_ascii_digit() || c == '.');
-    let is_base_60 = digits.contains(':')
-        && digits.split(':').skip(1).all(|part| part.parse::<f64>().is_ok_and(|n| n < 60.0))
-        && digits.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte));
-    let is_date = matches!(value.as_bytes(), [b'0'..=b'9', _, _, b'0'..=b'9', b'-', b'0'..=b'9', ..])
-        && unsigned.bytes().all(|byte| byte.is_ascii_digit() || b"-+:. tz".contains(&byte));
-
-    !is_number_or_flag(value) && (WORDS.contains(&unsigned.as_str()) || has_base || is_decimal || is_base_60 || is_date)
-}
-
-/// Indents each further line. A block has no escapes, and drops some white space at its start and its end.
-pub(in crate::place) fn in_block(
-    value: &str,
-    indent: usize,
-    keeps_lines: bool,
-    keeps_last_break: bool,
-) -> Option<String> {
-    let lines = if keeps_last_break { value.strip_suffix('\n').unwrap_or(value) } else { value };
-    let has_plain_ends = !lines.is_empty() && !lines.starts_with([' ', '\t', '\n']) && !lines.ends_with('\n');
-    let is_special = |c| breaks_line(c) && !(c == '\n' && keeps_lines);
-
-    (has_plain_ends && !lines.contains(is_special)).then(|| value.replace('\n', &format!("\n{}", " ".repeat(indent))))
 }

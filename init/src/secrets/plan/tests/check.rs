@@ -48,10 +48,10 @@ fn text_of_the_pod_with_a_reference_is_refused() {
         ("app variable A\nCANARY:vault:kv/a#k@db", "the variable app/A. Inside a text, write it as ${vault:PATH#KEY}"),
         ("app variable A\nCANARY ${vault:kv/a}", "the variable app/A. It has no key"),
         ("app variable A\nCANARY://:%24%7Bvault%3Akv%2Fa%23k%7D@b", "encode=url"),
-        ("app argument\n--CANARY=${vault:kv/a#k}", "an argument of the container app. Give a variable"),
-        ("app argument\nvault:~/a#k", "write $(NAME) in the argument"),
+        ("app argument 0\n--CANARY=${vault:kv/a#k}", "an argument of the container app. Give a variable"),
+        ("app argument 0\nvault:~/a#k", "write $(NAME) in the argument"),
     ] {
-        let error = checked_with(&[("POD_TEXT_0", "app argument\na"), ("POD_TEXT_1", text)], "", &[]).unwrap_err();
+        let error = checked_with(&[("POD_TEXT_0", "app argument 0\na"), ("POD_TEXT_1", text)], "", &[]).unwrap_err();
 
         assert!(error.contains(expected) && !error.contains("CANARY"), "{error}");
         assert_eq!(checked_with(&[IGNORE, ("POD_TEXT_0", text)], "", &[]), Ok(()));
@@ -68,7 +68,7 @@ fn text_of_other_programs_stays() {
         "vault:v1:8SDd3WHDOjf7mq69CyCqYjBXAiQQAVZRkFM13ok4",
         "vault::kv/a#k",
     ] {
-        assert_eq!(checked_with(&[("POD_TEXT_0", &format!("app argument\n{text}"))], "", &[]), Ok(()), "{text}");
+        assert_eq!(checked_with(&[("POD_TEXT_0", &format!("app argument 0\n{text}"))], "", &[]), Ok(()), "{text}");
     }
 }
 

@@ -65,7 +65,7 @@ fn error_names_the_line_and_the_remedy() {
     assert_eq!(
         error("\na=kv/a#x\n  b=kv/b #y", ""),
         "Invalid SECRET_FILES, line 3 (b=kv/b #y): it has no key. Add #KEY directly after the path, or for a whole secret \
-         use NAME/= or format=json. After a change of a StatefulSet, also delete this pod."
+         use NAME/= or format=json."
     );
 }
 
@@ -134,7 +134,7 @@ fn malformed_variable_line_is_refused() {
 
     assert!(error("", "app/A=kv/a").contains("one key"));
     for option in ["format=json", "mode=0400"] {
-        assert!(error("", &format!("app/A=kv/a#x {option}")).contains("variables take decode=base64"));
+        assert!(error("", &format!("app/A=kv/a#x {option}")).contains("variables take optional, decode=base64"));
     }
 }
 

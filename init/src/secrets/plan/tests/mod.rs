@@ -1,6 +1,7 @@
 //! From the lines and the mounted objects to the content of the volumes.
 
 mod check;
+mod empty;
 pub(crate) mod lines;
 mod parsers;
 mod resolve;

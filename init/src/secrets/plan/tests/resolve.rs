@@ -15,7 +15,7 @@ fn resolved(description: &str, contents: Contents<'_>, value: &str) -> Result<Tr
     resolved_with(("", ""), description, contents, value)
 }
 
-fn resolved_with(
+pub(super) fn resolved_with(
     variable: (&str, &str),
     description: &str,
     contents: Contents<'_>,
@@ -36,6 +36,13 @@ fn file(text: &str, value: &str) -> Result<String, String> {
 fn named_file(name: &str, text: &str, value: &str) -> Result<String, String> {
     let trees = resolved(MOUNTED, &[(&format!("secret/a/{name}"), text.as_bytes())], value)?;
     Ok(String::from_utf8(trees.copies[0][name].content.to_vec()).unwrap())
+}
+
+/// The variables of the container `app`, without the lines that check the kubelet.
+pub(super) fn own_lines(trees: &Trees) -> String {
+    let file = str::from_utf8(&trees.env["app.env"].content).unwrap();
+
+    file.split("VAULT_LINE_").next().unwrap().to_owned()
 }
 
 fn shown(tree: &Tree) -> Vec<String> {
@@ -80,6 +87,24 @@ fn plain_value_that_no_file_holds_is_left_out() {
     let env = resolved(description, contents, "'@").unwrap().env;
     assert_eq!(*env["app.env"].content, b"VAULT_KEY_2='p://%27%40@$(B)'\nVAULT_KEY_3='vault:kv/a#k'\n");
     assert_eq!(*env["other.env"].content, b"", "the kubelet needs the file");
+}
+
+#[test]
+fn later_source_of_env_from_wins() {
+    let description =
+        "container app\nsecret/a required envFrom\nsecret/b required envFrom\nenv P\nsecret/a optional key 0 P";
+    let with = |later: (&str, &[u8])| {
+        resolved(description, &[("secret/a/P", b"vault:kv/a#k"), later], "default").map(|trees| own_lines(&trees))
+    };
+
+    assert_eq!(with(("secret/b/OTHER", b"a")).unwrap(), "VAULT_KEY_0='default'\n");
+    assert_eq!(with(("secret/b/P", b"override")).unwrap(), "VAULT_KEY_0='override'\n");
+
+    let contents: Contents<'_> = &[("secret/a/P", b"vault:kv/a#k"), ("secret/b/P", b"vault:kv/b#k")];
+    let ignoring = resolved_with(("UNRESOLVED_REFERENCES", "ignore"), description, contents, "default");
+    assert!(ignoring.err().unwrap().contains("must arrive as text"));
+
+    assert!(with(("secret/b/P", b"it's")).unwrap_err().contains("secret/b, key P overrides an earlier source"));
 }
 
 #[test]
@@ -129,7 +154,7 @@ fn variable_survives_a_webhook_that_merges_by_name() {
     let with = |seen: &str, user: &[u8]| {
         let contents = [("secret/a/user", user), ("secret/a/password", b"vault:kv/a#k")];
         let trees = resolved_with(("DUPLICATE_VARIABLES", seen), description, &contents, "v")?;
-        Ok::<_, String>(String::from_utf8(trees.env["app.env"].content.to_vec()).unwrap())
+        Ok::<_, String>(own_lines(&trees))
     };
 
     assert_eq!(with("first,last", b"").unwrap(), "VAULT_KEY_1='v'\n");
@@ -142,7 +167,7 @@ fn variable_survives_a_webhook_that_merges_by_name() {
 #[test]
 fn special_character_in_a_file_needs_an_encoding() {
     let expected = "Cannot write the value in secret/a, key f, line 2 from kv/a#k: the format of this place is unknown, \
-                    and a common one would change the value. For the escapes of shell, write ${vault:kv/a#k encode=shell}.";
+                    and a common one would change the value. If a shell reads the text, write ${vault:kv/a#k encode=shell}.";
 
     for value in ["CANARY\n", "CANARY\"", "CANARY'", "CANARY\\", "CANARY$Xy9z", "#CANARY"] {
         let error = file("a\nb=${vault:kv/a#k}", value).unwrap_err();
@@ -188,16 +213,20 @@ fn variable_must_not_change_a_script_or_a_chain() {
         let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
         render(&plan, &[(0, &values)], &Trees::default()).is_ok()
     };
-    let flag = "app argument\n--password=$(P)";
+    let flag = "app argument 0\n--password=$(P)";
 
     for (texts, kept, changed) in [
-        ([flag, "app script\nrun $(P)"], "a://b/c?d=e", "k3$Xy9z"),
+        (["app words\nsh\n-c\n_", "app argument 2\nrun $(P)"], "a://b/c?d=e", "k3$Xy9z"),
+        (["app words\nbash\n-ce\n--\n_", "app argument 3\nrun $(P)"], "k3", "k3$Xy9z"),
         ([flag, "app variable A\nServer=db;Password=$(P)"], "k3$X\"y", "a;b"),
         ([flag, "app variable A\n{\"p\": \"$(P)\"}"], "k3$X", "a\"b"),
         (["app variable B\napp:$(P)", "app variable A\npostgres://$(B)@db"], "k3$X", "k3/Xy"),
     ] {
         assert!(with(texts, kept) && !with(texts, changed), "{}", texts[1]);
     }
+
+    assert!(with(["app words\nsh\nrun.sh\n$(P)", "app argument 2\n$(P)"], "k3$Xy9z"));
+    assert!(with(["app words\nsh\n-c\n_\n_\n$(P)", "app argument 4\n$(P)"], "k3$Xy9z"));
 }
 
 #[test]
@@ -220,7 +249,7 @@ fn variable_must_not_change_a_url_that_uses_it() {
     assert!(with("", "k3$Xy").is_ok() && with(" encode=url", "k3/Xy").is_ok() && with(" encode=none", "k3/Xy").is_ok());
 
     let description = "container app\nenv P\nsecret/a required key 0 k";
-    let argument = ("POD_TEXT_0", "app argument\n--url=redis://:$(P)@db");
+    let argument = ("POD_TEXT_0", "app argument 0\n--url=redis://:$(P)@db");
     let error = resolved_with(argument, description, &[("secret/a/k", b"vault:kv/a#k")], "k3/Xy").err().unwrap();
     assert!(error.contains("from kv/a#k") && error.contains("an argument of the container app"), "{error}");
 }

@@ -19,7 +19,7 @@ fn each_kind_of_entry_is_rendered() {
     let trees = rendered(files, env, &[r#"{"k":"v\n","n":1}"#, r#"{"x":"AP\r\n8=\n","y":"aGk"}"#]).unwrap();
     let json = r#"json 444 {\"k\":\"v\\n\",\"n\":1}"#;
     assert_eq!(shown(&trees.files), [r"dir/x 440 \x00\xff", "dir/y 440 hi", json, r"key 444 v\n"]);
-    let kubelet = r"kubelet 444 FIRST=\'line\' # \\\nVAULT_NEEDS_KUBELET_1_35=\'true\'\n";
+    let kubelet = r"kubelet 444 VAULT_LINE_1=\'true\' # \\\nVAULT_NEEDS_KUBELET_1_35=\'true\'\n";
     assert_eq!(shown(&trees.env), [r"app.env 444 A=\'v\n\'\nN=\'1\'\n", kubelet, r"web.env 444 B=\'hi\'\n"]);
 }
 
@@ -90,7 +90,7 @@ fn size_and_number_of_files_are_limited() {
     let keys = |count| format!("{{{}}}", (0..count).map(|n| format!(r#""{n}":1"#)).collect::<Vec<_>>().join(","));
     assert!(rendered("a/=kv/a", "", &[&keys(FILES_MAX)]).is_ok());
     assert!(rendered("a/=kv/a", "", &[&keys(FILES_MAX + 1)]).err().unwrap().contains("more than 1024 files"));
-    assert!(rendered("a=kv/a#k", "", &[&keys(FILES_MAX)]).err().unwrap().ends_with("(and more)."));
+    assert!(rendered("a=kv/a#k", "", &[&keys(FILES_MAX)]).err().unwrap().contains("(and more)."));
 
     let large = format!(r#"{{"k":"{}"}}"#, "x".repeat(TOTAL_BYTES_MAX / 128));
     let copies = |count| (0..count).map(|n| format!("{n}=kv/a#k\n")).collect::<String>();

@@ -19,7 +19,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -27,7 +42,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -62,6 +84,10 @@ spec:
         app/USER=database/creds/app#username
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: INIT_CONTAINERS
       value: render,migrate
     - name: WRITING_INIT_CONTAINERS
@@ -112,6 +138,10 @@ spec:
         app/USER=database/creds/app#username
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: INIT_CONTAINERS
       value: render,migrate
     - name: WRITING_INIT_CONTAINERS
@@ -151,7 +181,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: render.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
+          path: render.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: render.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -159,7 +204,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: render.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: render.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -179,7 +231,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: migrate.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
+          path: migrate.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: migrate.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -187,7 +254,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: migrate.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: migrate.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always

@@ -17,7 +17,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: PASSWORD
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: PASSWORD
+    - name: PASSWORD
+      valueFrom:
+        fileKeyRef:
+          key: PASSWORD
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -25,7 +40,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -53,6 +75,10 @@ spec:
       value: app/PASSWORD=secret/shop/db#password
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden
@@ -98,6 +124,10 @@ spec:
       value: app/PASSWORD=secret/shop/db#password
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden

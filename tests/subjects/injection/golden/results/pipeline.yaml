@@ -20,7 +20,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: KEY
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: KEY
+    - name: KEY
+      valueFrom:
+        fileKeyRef:
+          key: KEY
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -28,7 +43,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     envFrom:
     - secretRef:
@@ -49,7 +71,15 @@ spec:
       valueFrom:
         fileKeyRef:
           key: VAULT_REFERENCE_0_1
-          optional: false
+          optional: true
+          path: step.env
+          volumeName: vault-env
+    - name: VAULT_REFERENCE_0_1
+    - name: VAULT_REFERENCE_0_1
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_REFERENCE_0_1
+          optional: true
           path: step.env
           volumeName: vault-env
     - name: TITLE
@@ -57,9 +87,23 @@ spec:
     - name: VAULT_NEEDS_KUBELET_1_35
       valueFrom:
         fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: step.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: step.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: step.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -93,6 +137,10 @@ spec:
       value: 'true'
     - name: ADDED_VARIABLES
       value: app/KEY
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: POD_TEXT_0

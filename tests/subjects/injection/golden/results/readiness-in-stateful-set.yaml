@@ -17,7 +17,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -25,7 +40,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app:1
     imagePullPolicy: IfNotPresent
@@ -56,6 +78,10 @@ spec:
       value: app/USER=database/creds/queue#username
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden
@@ -104,6 +130,10 @@ spec:
       value: app/USER=database/creds/queue#username
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: ON_CHANGE
       value: restart
     image: localhost/kubernetes-vault/init:golden

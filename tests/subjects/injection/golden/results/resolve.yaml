@@ -29,9 +29,23 @@ spec:
     - name: VAULT_NEEDS_KUBELET_1_35
       valueFrom:
         fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     envFrom:
     - configMapRef:

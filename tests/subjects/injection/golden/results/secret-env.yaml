@@ -21,7 +21,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -29,7 +44,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -47,14 +69,30 @@ spec:
       valueFrom:
         fileKeyRef:
           key: VAULT_REFERENCE_1_1
-          optional: false
+          optional: true
+          path: worker.env
+          volumeName: vault-env
+    - name: VAULT_REFERENCE_1_1
+    - name: VAULT_REFERENCE_1_1
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_REFERENCE_1_1
+          optional: true
           path: worker.env
           volumeName: vault-env
     - name: USER
       valueFrom:
         fileKeyRef:
           key: USER
-          optional: false
+          optional: true
+          path: worker.env
+          volumeName: vault-env
+    - name: USER
+    - name: USER
+      valueFrom:
+        fileKeyRef:
+          key: USER
+          optional: true
           path: worker.env
           volumeName: vault-env
     - name: URL
@@ -63,7 +101,22 @@ spec:
       valueFrom:
         fileKeyRef:
           key: PASSWORD
-          optional: false
+          optional: true
+          path: worker.env
+          volumeName: vault-env
+    - name: PASSWORD
+    - name: PASSWORD
+      valueFrom:
+        fileKeyRef:
+          key: PASSWORD
+          optional: true
+          path: worker.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
           path: worker.env
           volumeName: vault-env
     - name: VAULT_NEEDS_KUBELET_1_35
@@ -71,7 +124,14 @@ spec:
         fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: worker.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: worker.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -103,6 +163,10 @@ spec:
         worker/VAULT_REFERENCE_1_1=secret/shop/queue#user # in URL
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: POD_TEXT_0

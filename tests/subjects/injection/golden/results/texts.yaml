@@ -25,14 +25,30 @@ spec:
       valueFrom:
         fileKeyRef:
           key: VAULT_REFERENCE_1_1
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_REFERENCE_1_1
+    - name: VAULT_REFERENCE_1_1
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_REFERENCE_1_1
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: PASSWORD
       valueFrom:
         fileKeyRef:
           key: PASSWORD
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: PASSWORD
+    - name: PASSWORD
+      valueFrom:
+        fileKeyRef:
+          key: PASSWORD
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: URL
@@ -48,9 +64,23 @@ spec:
     - name: VAULT_NEEDS_KUBELET_1_35
       valueFrom:
         fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -80,6 +110,10 @@ spec:
         app/VAULT_REFERENCE_1_1=secret/shop/db#password # in URL
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: POD_TEXT_0
@@ -100,15 +134,24 @@ spec:
         app:vault:secret/shop/db#password@db
     - name: POD_TEXT_4
       value: |-
-        app script
-        run $$(PASSWORD)
+        app words
+        /bin/sh
+        -ec
+        _
+        --url=redis://:$$(PASSWORD)@cache
+        --key=vault:secret/shop/db#key
+        --address=https://vault:8200/v1
     - name: POD_TEXT_5
       value: |-
-        app argument
-        --url=redis://:$$(PASSWORD)@cache
+        app argument 2
+        run $$(PASSWORD)
     - name: POD_TEXT_6
       value: |-
-        app argument
+        app argument 3
+        --url=redis://:$$(PASSWORD)@cache
+    - name: POD_TEXT_7
+      value: |-
+        app argument 4
         --key=vault:secret/shop/db#key
     image: localhost/kubernetes-vault/init:golden
     imagePullPolicy: IfNotPresent

@@ -17,14 +17,30 @@ spec:
       valueFrom:
         fileKeyRef:
           key: VAULT_REFERENCE_1_1
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_REFERENCE_1_1
+    - name: VAULT_REFERENCE_1_1
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_REFERENCE_1_1
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: WHOLE
       valueFrom:
         fileKeyRef:
           key: WHOLE
-          optional: false
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: WHOLE
+    - name: WHOLE
+      valueFrom:
+        fileKeyRef:
+          key: WHOLE
+          optional: true
           path: app.env
           volumeName: vault-env
     - name: INSIDE
@@ -36,9 +52,23 @@ spec:
     - name: VAULT_NEEDS_KUBELET_1_35
       valueFrom:
         fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
           key: VAULT_NEEDS_KUBELET_1_35
           optional: false
-          path: kubelet
+          path: app.env
+          volumeName: vault-env
+    - name: VAULT_NEEDS_KUBELET_1_35
+      valueFrom:
+        fileKeyRef:
+          key: VAULT_NO_EMPTY_VALUE
+          optional: true
+          path: app.env
           volumeName: vault-env
     image: app
     imagePullPolicy: Always
@@ -68,6 +98,10 @@ spec:
         app/VAULT_REFERENCE_1_1=secret/shop/db#password encode=url # in INSIDE
     - name: SETTINGS_FROM_LABEL
       value: 'true'
+    - name: DUPLICATE_VARIABLES
+      value: first
+    - name: DUPLICATE_VARIABLES
+      value: $(DUPLICATE_VARIABLES),last
     - name: REVOKE_UNUSED_TOKEN
       value: 'true'
     - name: POD_TEXT_0

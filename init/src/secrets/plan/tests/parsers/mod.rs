@@ -3,6 +3,7 @@
 //! `make test-parsers` sets KV_PARSERS to the number of random values, and installs all parsers. Without that variable,
 //! the test uses fewer values, and only the parsers that need no package. KV_PARSERS_SEED selects other values.
 
+mod advice;
 mod places;
 mod readers;
 mod values;
@@ -10,12 +11,14 @@ mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
+use serde_json::json;
 
 use self::places::{FORMATS, Format, Holder, UNKNOWN};
 use self::readers::{Parser, Strings};
 use super::{MOUNTED, Mounted};
 use crate::secrets::plan::read;
 use crate::secrets::read_vault::values::Values;
+use crate::secrets::tree::File;
 use crate::secrets::write_files::render::{Trees, render};
 use crate::variables::Command;
 
@@ -59,39 +62,49 @@ type Faults = BTreeMap<String, Vec<String>>;
 fn parser_reads_the_value_or_it_is_refused() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<usize>().unwrap());
     let count = number("KV_PARSERS");
-    let values = values::all(number("KV_PARSERS_SEED").unwrap_or(1) as u64, count.unwrap_or(100));
-    let values: Vec<String> = values.into_iter().step_by(if count.is_some() { 1 } else { SHORT_STEP }).collect();
+    let seed = number("KV_PARSERS_SEED").unwrap_or(1) as u64;
+    let generated = values::generated(seed, count.map_or(2, |count| count / 5));
+    let others =
+        values::all(seed, count.unwrap_or(100)).into_iter().step_by(if count.is_some() { 1 } else { SHORT_STEP });
+    let values = Vec::from_iter(others.chain(generated.clone()));
 
     let mut faults = Faults::new();
-    println!("{} values, exact / refused\n{:14}{}", values.len(), "", row(WAYS.map(|way| format!("{way:?}"))));
-    for format in &FORMATS {
-        let parsers = Vec::from_iter(format.parsers.iter().filter(|parser| count.is_some() || !parser.needs_package()));
-        if parsers.is_empty() {
-            continue;
-        }
+    println!("{} values, exact / refused\n{:40}{}", values.len(), "", row(WAYS.map(|way| format!("{way:?}"))));
+    for format in FORMATS.iter().filter(|format| format.parsers.iter().any(|parser| parser.is_installed())) {
+        let results = WAYS.map(|way| (way, write_all(format, way, &values, &generated, &mut faults)));
 
-        let mut cases = Vec::new();
-        let counts = WAYS.map(|way| {
-            let (written, refused) = write_all(format, way, &values, &mut faults);
-            let counts = format!("{} / {refused}", written.len());
-            cases.extend(written);
-            counts
-        });
+        for parser in format.parsers.iter().filter(|parser| parser.is_installed()) {
+            let own = || results.iter().filter(|(way, _)| way.is_read_by(*parser));
+            let exact = compare(format, *parser, &Vec::from_iter(own().flat_map(|(_, (cases, _))| cases)), &mut faults);
 
-        for parser in parsers {
-            compare(format, *parser, &cases, &mut faults);
+            let counts = WAYS.map(|way| {
+                let refused = own().find(|(other, _)| *other == way).map_or(0, |(_, (_, refused))| *refused);
+                format!("{} / {refused}", exact.iter().filter(|one| **one == way).count())
+            });
+            println!("{:14}{:26}{}", format.name, format!("{parser:?}"), row(counts));
         }
-        println!("{:14}{}", format.name, row(counts));
     }
 
     for (fault, examples) in &faults {
         println!("{fault}, {} times: {}", examples.len(), examples[..examples.len().min(FAULTS_SHOWN_MAX)].join(", "));
     }
-    assert!(faults.is_empty(), "there are faults, so the table's counts of exact values are too high");
+    assert!(faults.is_empty(), "a value is wrong, or is refused without need");
 }
 
 fn row(cells: [String; WAYS.len()]) -> String {
     cells.map(|cell| format!("{:>15}", if cell == "0 / 0" { "-" } else { &cell })).concat()
+}
+
+impl Way {
+    /// dotenv-expand loads only a file named `.env`, and `encode=dotenv` states that it does not.
+    fn is_read_by(self, parser: Parser) -> bool {
+        match parser {
+            Parser::Node("dotenv-expand") => matches!(self, Self::Told | Self::JsonTold),
+            // In an unknown format, `encode=json` states that the reader knows these escapes.
+            Parser::Node(_) => self != Self::JsonUnknown,
+            _ => true,
+        }
+    }
 }
 
 impl Format {
@@ -108,6 +121,7 @@ impl Format {
         let is_unknown = self.encoding != "url" && (self.encoding, place) != ("toml", "a = R");
 
         match way {
+            _ if self.holder == Holder::DotEnv => matches!(way, Way::Told | Way::Named),
             Way::Told => is_told,
             // `encode=shell` is invalid in the first two, and adds quotes to the text of a here-document.
             Way::Named => self.encoding != "shell" || !["$(", "\"x\n", "<<"].iter().any(|start| place.contains(start)),
@@ -122,7 +136,13 @@ impl Format {
 }
 
 /// Returns what the init container has written, and how often it has refused.
-fn write_all<'a>(format: &Format, way: Way, values: &'a [String], faults: &mut Faults) -> (Vec<Case<'a>>, usize) {
+fn write_all<'a>(
+    format: &Format,
+    way: Way,
+    values: &'a [String],
+    generated: &[String],
+    faults: &mut Faults,
+) -> (Vec<Case<'a>>, usize) {
     let mut cases = Vec::new();
     let mut refused = 0;
 
@@ -145,7 +165,11 @@ fn write_all<'a>(format: &Format, way: Way, values: &'a [String], faults: &mut F
             if value.len() >= DISTINCT_BYTES_MIN && refusal.contains(value) {
                 add("the refusal shows the value");
             }
-            if places::is_word(value) || way == Way::Named && holds(value) {
+            // A password needs no help in these formats, unless it looks percent-encoded. It is no host name.
+            let is_usual = matches!(format.encoding, "yaml" | "json" | "url") && !place.contains("@R/");
+            let is_ordinary = way == Way::Told && is_usual && generated.contains(value);
+            let may_be_encoded = value.contains('%') && refusal.contains("already percent-encoded");
+            if places::is_word(value) || (way == Way::Named || is_ordinary) && holds(value) && !may_be_encoded {
                 add("refused, but the place can hold it");
             }
         }
@@ -156,54 +180,65 @@ fn write_all<'a>(format: &Format, way: Way, values: &'a [String], faults: &mut F
 
 /// Returns a function from Vault's value to the application's text, or to the refusal.
 fn writer(format: &Format, place: &str, way: Way) -> impl Fn(&str) -> Result<String, String> {
-    let reference = match way {
-        Way::Told | Way::Unknown => "kv/a#k".to_owned(),
-        Way::Named => format!("kv/a#k encode={}", format.encoding),
-        Way::JsonTold | Way::JsonUnknown => "kv/a#k encode=json".to_owned(),
+    let options = match way {
+        Way::Told | Way::Unknown => String::new(),
+        Way::Named => format!(" encode={}", format.encoding),
+        Way::JsonTold | Way::JsonUnknown => " encode=json".to_owned(),
     };
     let holder = match format.holder {
         Holder::File(_) if !matches!(way, Way::Told | Way::JsonTold) => UNKNOWN,
         holder => holder,
     };
 
-    let text = format.text(place, &format!("${{vault:{reference}}}"));
-    let line = format!("app/VAULT_REFERENCE_0_1={reference}");
-    let pod_text = format!("app variable A\n{}", format.text(place, "$(VAULT_REFERENCE_0_1)"));
-    let in_secret = |description| [("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/a")];
+    text_writer(holder, &format.text(place, "R"), &options)
+}
+
+/// `R` stands for the reference, which has these options.
+fn text_writer(holder: Holder, text: &str, options: &str) -> impl Fn(&str) -> Result<String, String> + use<> {
+    let content = text.replace('R', &format!("${{vault:kv/a#k{options}}}"));
+    let line = format!("app/VAULT_REFERENCE_0_1=kv/a#k{options}");
+    let pod_text = format!("app variable A\n{}", text.replace('R', "$(VAULT_REFERENCE_0_1)"));
+    let whole = format!(".env=kv/a format=env{options}");
+
+    let in_secret = |description| vec![("POD_OBJECTS", description), ("SECRET_RESOLVE", "secret/a")];
     let (key, variables) = match holder {
-        Holder::File(name) => (name, in_secret(MOUNTED)),
-        Holder::Key => ("k", in_secret("container app\nenv A\nsecret/a required key 0 k")),
-        Holder::Variable => ("k", [("SECRET_ENV", line.as_str()), ("POD_TEXT_0", &pod_text)]),
+        Holder::File(name) => (Some(name), in_secret(MOUNTED)),
+        Holder::Key => (Some("k"), in_secret("container app\nenv A\nsecret/a required key 0 k")),
+        Holder::Variable => (None, vec![("SECRET_ENV", line.as_str()), ("POD_TEXT_0", &pod_text)]),
+        Holder::DotEnv => (None, vec![("SECRET_FILES", whole.as_str())]),
     };
 
-    let path = format!("secret/a/{key}");
-    let contents = [(path.as_str(), text.as_bytes())];
-    let mounted = Mounted::new(if holder == Holder::Variable { &[] } else { &contents });
+    let path = key.map(|key| format!("secret/a/{key}"));
+    let mounted = Mounted::new(path.as_deref().map(|path| (path, content.as_bytes())).as_slice());
     let plan = read(&mounted.get(&variables), Command::Init).map(Option::unwrap).map_err(|error| error.what);
 
+    let text = text.to_owned();
     move |value| {
         let plan = plan.as_ref()?;
-        let values = Values::parse(&serde_json::json!({"k": value}).to_string()).unwrap();
+        let keys = if holder == Holder::DotEnv { json!({"A": value, "Z": "end"}) } else { json!({"k": value}) };
+        let values = Values::parse(&keys.to_string()).unwrap();
         let trees = render(plan, &[(0, &values)], &Trees::default()).map_err(|error| error.what)?;
 
-        let file = if let Holder::File(name) = holder { &trees.copies[0][name] } else { &trees.env["app.env"] };
-        let content = str::from_utf8(&file.content).unwrap();
-        let variable = || content.split('\'').nth(1).unwrap();
+        let content = |file: &File| String::from_utf8(file.content.to_vec()).unwrap();
+        let variable = || content(&trees.env["app.env"]).split('\'').nth(1).unwrap().to_owned();
         Ok(match holder {
-            Holder::File(_) => content.to_owned(),
-            Holder::Key => variable().to_owned(),
-            Holder::Variable => format.text(place, variable()),
+            Holder::File(name) => content(&trees.copies[0][name]),
+            Holder::DotEnv => content(&trees.files[".env"]),
+            Holder::Key => variable(),
+            Holder::Variable => text.replace('R', &variable()),
         })
     }
 }
 
-fn compare(format: &Format, parser: Parser, cases: &[Case<'_>], faults: &mut Faults) {
+/// Returns the way of each case that the parser reads exactly.
+fn compare(format: &Format, parser: Parser, cases: &[&Case<'_>], faults: &mut Faults) -> Vec<Way> {
     let marked = BTreeMap::from_iter(format.places.iter().map(|(place, _)| (*place, format.text(place, MARKER))));
     let texts: BTreeSet<&str> =
         marked.values().chain(cases.iter().map(|case| &case.text)).map(String::as_str).collect();
     let texts = Vec::from_iter(texts);
     let results: BTreeMap<&str, Strings> = texts.iter().copied().zip(parser.read(&texts)).collect();
 
+    let mut exact = Vec::new();
     for case in cases {
         let has_inner_url = format.encoding != "url" && case.place.contains("://");
         let read = |text: &str| if has_inner_url { with_url_parts(&results[text]) } else { results[text].clone() };
@@ -212,12 +247,19 @@ fn compare(format: &Format, parser: Parser, cases: &[Case<'_>], faults: &mut Fau
 
         let found = read(&case.text).map(sorted);
         let is_read = |value: &String| found == Some(sorted(expected.iter().map(|one| one.replace(MARKER, value))));
-        let is_kept = is_kept_url_part(format, case) || is_kept_json(format, case);
-        if !meanings(format, case).iter().any(is_read) && !is_kept {
+        // A block without a line has no line break either.
+        let is_empty_block = case.value.is_empty()
+            && found == Some(sorted(expected.iter().map(|one| one.replace(&format!("{MARKER}\n"), ""))));
+        let is_kept = is_empty_block || is_kept_url_part(format, case) || is_kept_json(format, case);
+        if meanings(format, case).iter().any(is_read) || is_kept {
+            exact.push(case.way);
+        } else {
             let key = format!("{} {:?}, {:?}: {parser:?} reads another value", format.name, case.place, case.way);
             faults.entry(key).or_default().push(format!("{:?}", case.value));
         }
     }
+
+    exact
 }
 
 fn sorted(strings: impl IntoIterator<Item = String>) -> Vec<String> {
@@ -251,7 +293,9 @@ fn meanings(format: &Format, case: &Case<'_>) -> Vec<String> {
 
     let is_escape = |rest: &str| rest.get(..2).is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
     let is_encoded = case.value.contains('%') && case.value.split('%').skip(1).all(is_escape);
-    if is_encoded && case.place.contains("://") && !(case.way == Way::Named && format.encoding == "url") {
+    // A host, a path or a fragment may be stored with its percent-encoding.
+    let is_location = ["@R/", "db/R", "a/R", "#R"].iter().any(|part| case.place.contains(part));
+    if is_encoded && is_location && !(case.way == Way::Named && format.encoding == "url") {
         let decode = |value: &str| percent_decode_str(value).decode_utf8_lossy().into_owned();
         meanings.extend([decode(case.value), decode(&case.value.replace('+', " "))]);
     }
@@ -259,14 +303,16 @@ fn meanings(format: &Format, case: &Case<'_>) -> Vec<String> {
     meanings
 }
 
-/// Whether the value stands unchanged for more than one part of a URL, as users intend with a host or a path.
+/// Whether the value stands for more than one part of a URL, as users intend with a host, a path or `USER:PASSWORD`.
 fn is_kept_url_part(format: &Format, case: &Case<'_>) -> bool {
     let Case { place, value, .. } = case;
     let has_query = value.split_once('?').is_some_and(|(_, query)| query.contains('='));
 
-    let has_more_parts = if place.contains("//R@") {
-        value.contains(':') && !value.contains(['/', '@', '?'])
-    } else if place.contains("@R/") {
+    if place.contains("//R@") {
+        return readers::url(&case.text).is_some_and(|parts| parts[..2].join(":") == *value && parts[2] == "db");
+    }
+
+    let has_more_parts = if place.contains("@R/") {
         (value.is_empty() || value.contains([':', '@', '/', '[', ']'])) && !value.contains('?')
     } else if place.contains("//db/") && place.contains("/R") {
         value.split('/').any(|segment| matches!(segment, "." | "..")) || has_query && place.ends_with('R')

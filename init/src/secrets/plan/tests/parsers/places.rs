@@ -2,7 +2,7 @@
 //!
 //! The predicates follow the formats' own rules, and use no code of `references::place`.
 
-use super::readers::Parser::{self, Java, Mariadb, Php, Python, SerdeJson, SerdeYaml, Shell, Url};
+use super::readers::Parser::{self, Java, Mariadb, Node, Php, Psych, Python, SerdeJson, SerdeYaml, Shell, Url};
 
 /// A text, and whether the right encoding must be able to write a value there.
 pub(super) type Place = (&'static str, fn(&str) -> bool);
@@ -25,6 +25,8 @@ pub(super) enum Holder {
     Variable,
     /// A key of a Secret that becomes a variable.
     Key,
+    /// The file `.env`, with a whole secret.
+    DotEnv,
 }
 
 /// Its name tells no format.
@@ -50,7 +52,10 @@ const URL: Format = Format {
     ],
 };
 
-pub(super) const FORMATS: [Format; 13] = [
+const DOTENV_READERS: &[Parser] =
+    &[Python("dotenv"), Shell("sh"), Node("dotenv"), Node("parseEnv"), Node("dotenv-expand")];
+
+pub(super) const FORMATS: [Format; 17] = [
     Format {
         name: "shell",
         encoding: "shell",
@@ -83,7 +88,7 @@ pub(super) const FORMATS: [Format; 13] = [
         name: "YAML",
         encoding: "yaml",
         holder: Holder::File("app.yaml"),
-        parsers: &[SerdeYaml, Python("PyYAML")],
+        parsers: &[SerdeYaml, Python("PyYAML"), Psych],
         around: ("", "\nnext: end\n"),
         places: &[
             ("a: R", any),
@@ -101,7 +106,7 @@ pub(super) const FORMATS: [Format; 13] = [
             ("a: {b: R}", any),
             ("a: [xRy]", |v| is_in_plain_yaml(v) && !v.contains([',', '[', ']', '{', '}', '?'])),
             ("a: |-\n  R", is_block),
-            ("a: |\n  R", |v| is_block(v.strip_suffix('\n').unwrap_or(v))),
+            ("a: |\n  R", |v| v != "\n" && is_block(v.strip_suffix('\n').unwrap_or(v))),
             ("a: >-\n  R", |v| is_block(v) && is_line(v)),
             ("a: |\n  b=R\n  c", is_word),
             ("a: \"x\n  R\n  y\"", |v| !v.is_empty() && v.trim() == v),
@@ -164,7 +169,7 @@ pub(super) const FORMATS: [Format; 13] = [
         name: "properties",
         encoding: "properties",
         holder: Holder::File("app.properties"),
-        parsers: &[Java],
+        parsers: &[Java("properties")],
         around: ("", "\nnext=end\n"),
         places: &[
             ("a=R", any),
@@ -203,7 +208,7 @@ pub(super) const FORMATS: [Format; 13] = [
         name: "dotenv",
         encoding: "dotenv",
         holder: Holder::File(".env"),
-        parsers: &[Python("dotenv"), Shell("sh")],
+        parsers: DOTENV_READERS,
         around: ("", "\nZ=end\n"),
         places: &[
             ("A=R", is_dotenv),
@@ -228,7 +233,28 @@ pub(super) const FORMATS: [Format; 13] = [
             ("'postgres://app:R@db/shop'", any),
         ],
     },
+    Format {
+        name: "format=env",
+        encoding: "dotenv",
+        holder: Holder::DotEnv,
+        parsers: DOTENV_READERS,
+        around: ("", "\nZ=end\n"),
+        places: &[("A=R", is_dotenv)],
+    },
     URL,
+    Format {
+        name: "MongoDB",
+        parsers: &[Python("PyMongo")],
+        places: &[("mongodb://app:R@db/shop", filled), ("mongodb://R:b@db/shop", filled)],
+        ..URL
+    },
+    Format { name: "AMQP", parsers: &[Python("Kombu")], places: &[("amqp://app:R@db/shop", filled)], ..URL },
+    Format {
+        name: "JDBC",
+        parsers: &[Java("Connector/J")],
+        places: &[("jdbc:mysql://app:R@db/shop", filled), ("jdbc:mysql://db/shop?user=app&password=R", filled)],
+        ..URL
+    },
     Format { name: "URL, Secret", holder: Holder::Key, ..URL },
     Format { name: "URL, file", holder: UNKNOWN, ..URL },
 ];
@@ -237,7 +263,7 @@ fn any(_: &str) -> bool {
     true
 }
 
-/// The kubelet takes an empty variable for a missing one.
+/// These pods have one definition of each variable, which cannot be empty.
 fn filled(value: &str) -> bool {
     !value.is_empty()
 }
@@ -266,7 +292,7 @@ fn is_in_plain_yaml(value: &str) -> bool {
 }
 
 fn is_block(value: &str) -> bool {
-    value.split('\n').all(is_line) && value.starts_with(|c| !" \t\n".contains(c)) && !value.ends_with('\n')
+    value.split('\n').all(is_line) && !value.starts_with([' ', '\t', '\n']) && !value.ends_with('\n')
 }
 
 fn is_xml(value: &str) -> bool {

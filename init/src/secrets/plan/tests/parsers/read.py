@@ -12,6 +12,8 @@ from xml.etree import ElementTree
 
 import dotenv
 import yaml
+from kombu.utils.url import parse_url
+from pymongo.uri_parser import parse_uri
 
 
 def as_file(text: bytes) -> io.TextIOWrapper:
@@ -54,6 +56,8 @@ PARSERS: dict[str, Callable[[bytes], object]] = {
     "xml": lambda text: [(e.tag, e.attrib, e.text or "", e.tail or "") for e in ElementTree.fromstring(text).iter()],
     "dotenv": lambda text: dotenv.dotenv_values(stream=as_file(text)),
     "urllib": url,
+    "PyMongo": lambda text: [parse_uri(text.decode())[part] for part in ("username", "password", "nodelist")],
+    "Kombu": lambda text: parse_url(text.decode()),
 }
 
 parse = PARSERS[sys.argv[1]]

@@ -11,30 +11,63 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 use serde_yaml::Value;
 
-/// Debian's packages are for this Python, and not for another one on PATH.
-const PYTHON: &str = "/usr/bin/python3";
-
 const JAVA: &str = r#"
-import java.io.*;
-import java.util.*;
+import com.mysql.cj.conf.ConnectionUrl;
 
-class Read {
-    public static void main(String[] arguments) throws IOException {
-        for (String line : new BufferedReader(new InputStreamReader(System.in)).lines().toList()) {
-            var properties = new Properties();
-            var strings = new StringJoiner(" ");
-            try {
-                properties.load(new ByteArrayInputStream(Base64.getDecoder().decode(line)));
-                for (String key : properties.stringPropertyNames())
-                    for (String string : List.of(key, properties.getProperty(key)))
-                        strings.add(Base64.getEncoder().encodeToString(string.getBytes("UTF-8")));
-            } catch (IllegalArgumentException error) {
-                strings.add("!");
-            }
-            System.out.println(strings);
+List<String> read(String parser, byte[] text) throws IOException {
+    if (parser.equals("Connector/J")) {
+        var host = ConnectionUrl.getConnectionUrlInstance(new String(text, "UTF-8"), null).getMainHost();
+        return List.of(host.getUser(), host.getPassword(), host.getHost(), host.getDatabase());
+    }
+
+    var properties = new Properties();
+    properties.load(new ByteArrayInputStream(text));
+    return properties.stringPropertyNames().stream().flatMap(key -> Stream.of(key, properties.getProperty(key))).toList();
+}
+
+void main(String[] arguments) throws IOException {
+    for (String line : new BufferedReader(new InputStreamReader(System.in)).lines().toList()) {
+        var strings = new StringJoiner(" ");
+        try {
+            for (String string : read(arguments[0], Base64.getDecoder().decode(line)))
+                strings.add(Base64.getEncoder().encodeToString(string.getBytes("UTF-8")));
+        } catch (RuntimeException _) {
+            strings.add("!");
         }
+        IO.println(strings);
     }
 }"#;
+
+const NODE: &str = r#"
+const [libraries, name] = process.argv.slice(1);
+const {parse} = require(`${libraries}/dotenv`);
+const {expand} = require(`${libraries}/dotenv-expand`);
+const read = {
+    dotenv: parse,
+    parseEnv: require("node:util").parseEnv,
+    "dotenv-expand": text => expand({parsed: parse(text), processEnv: {}}).parsed,
+}[name];
+
+for (const line of require("node:fs").readFileSync(0, "utf8").trimEnd().split("\n")) {
+    const strings = Object.entries(read(Buffer.from(line, "base64").toString())).flat();
+    console.log(strings.map(string => Buffer.from(string).toString("base64")).join(" "));
+}"#;
+
+/// Rails reads `database.yml` in this way.
+const RUBY: &str = r#"
+def strings(node)
+  case node
+  when Hash, Array then node.flat_map { |child| strings(child) }
+  when String, Numeric, true, false then [node.to_s]
+  else ["a #{node.class}"]
+  end
+end
+
+STDIN.each_line do |line|
+  puts strings(YAML.unsafe_load(line.unpack1("m").force_encoding("UTF-8"))).map { |one| [one].pack("m0") }.join(" ")
+rescue StandardError
+  puts "!"
+end"#;
 
 const PHP: &str = r#"
 while ($line = fgets(STDIN)) {
@@ -69,14 +102,19 @@ pub(super) enum Parser {
     Shell(&'static str),
     /// A name in `read.py`.
     Python(&'static str),
-    Java,
+    Java(&'static str),
+    Node(&'static str),
+    Psych,
+    /// The library with which Grafana reads `grafana.ini`.
+    GoIni,
     Php,
     Mariadb,
 }
 
 impl Parser {
-    pub(super) fn needs_package(self) -> bool {
-        !matches!(self, Self::SerdeJson | Self::SerdeYaml | Self::Url | Self::Shell("sh"))
+    pub(super) fn is_installed(self) -> bool {
+        matches!(self, Self::SerdeJson | Self::SerdeYaml | Self::Url | Self::Shell("sh"))
+            || std::env::var_os("KV_PARSER_LIBRARIES").is_some()
     }
 
     pub(super) fn read(self, texts: &[&str]) -> Vec<Strings> {
@@ -89,11 +127,20 @@ impl Parser {
             Self::SerdeYaml => each(&|text| serde_yaml::from_str(text).ok().as_ref().map(strings)),
             Self::Url => each(&url),
             Self::Shell(name) => shell(name, texts, directory),
-            Self::Python(name) => script(&[PYTHON, "-c", include_str!("read.py"), name], texts, directory),
-            Self::Java => {
-                fs::write(directory.join("Read.java"), JAVA).unwrap();
-                script(&["java", "Read.java"], texts, directory)
+            Self::Python(name) => {
+                script(&[&installed("python/bin/python"), "-c", include_str!("read.py"), name], texts, directory)
             }
+            Self::Java(name) => {
+                fs::write(directory.join("Read.java"), JAVA).unwrap();
+                script(
+                    &["java", "--class-path", &installed("mysql-connector-j.jar"), "Read.java", name],
+                    texts,
+                    directory,
+                )
+            }
+            Self::Node(name) => script(&["node", "-e", NODE, &installed("node_modules"), name], texts, directory),
+            Self::Psych => script(&["ruby", "-ryaml", "-e", RUBY], texts, directory),
+            Self::GoIni => script(&[&installed("ini")], texts, directory),
             Self::Php => script(&["php", "-n", "-d", "display_errors=stderr", "-r", PHP], texts, directory),
             Self::Mariadb => each(&|text| {
                 fs::write(directory.join("my.cnf"), text).unwrap();
@@ -104,6 +151,11 @@ impl Parser {
         assert_eq!(results.len(), texts.len(), "{self:?} has not read each text");
         results
     }
+}
+
+/// `scripts/parsers` fills this directory.
+fn installed(path: &str) -> String {
+    format!("{}/{path}", std::env::var("KV_PARSER_LIBRARIES").expect("run `make test-parsers`"))
 }
 
 fn strings(node: &Value) -> Vec<String> {
