@@ -37,16 +37,33 @@ pub(crate) async fn measure(rig: &Rig, report: &mut Report) -> Result<()> {
             ("check_all_pods", format!("check --all-pods --config {}", config.display()), 0, 5.0),
             ("secrets_release", format!("secrets -f {}", release.display()), 0, 5.0),
             ("lint_cluster", "lint --cluster -A".to_owned(), if count > 500 { 3 } else { 0 }, 5.0),
-            ("env_from", "env-from secret/client/app-0 --name a".to_owned(), 0, 0.1),
         ] {
-            let mut command = Command::new(programs::client()?);
-            command.args(arguments.split(' ')).envs(rig.bed.variables()?);
-
-            let seconds = tokio::task::spawn_blocking(move || seconds(&mut command, code)).await??;
-            report.row(&format!("{name}_{count}_s"), seconds, "s", Target::AtMost(limit), "");
+            report.row(
+                &format!("{name}_{count}_s"),
+                time(rig, &arguments, code).await?,
+                "s",
+                Target::AtMost(limit),
+                "",
+            );
         }
     }
+
+    for count in [25, 250] {
+        let keys: Value = (0..count).map(|n| (format!("KEY_{n}"), "a")).collect();
+        rig.bed.vault()?.write_secret("client/whole", &keys).await?;
+        std::fs::write(&release, deployment(0).to_string())?;
+
+        let seconds = time(rig, &format!("env-from secret/client/whole -f {}", release.display()), 0).await?;
+        report.row(&format!("env_from_{count}_keys_s"), seconds, "s", Target::AtMost(0.1), "");
+    }
     Ok(())
+}
+
+async fn time(rig: &Rig, arguments: &str, code: i32) -> Result<f64> {
+    let mut command = Command::new(programs::client()?);
+    command.args(arguments.split(' ')).envs(rig.bed.variables()?);
+
+    tokio::task::spawn_blocking(move || seconds(&mut command, code)).await?
 }
 
 /// An AppRole, a secret, a pending pod, and a Deployment without pods.

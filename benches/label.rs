@@ -4,29 +4,33 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::PostParams;
 use serde_json::{Value, json};
+use support::paths::repository;
+use support::releases;
 use testbed::{fake_pods, poll_until};
 use tokio::process::Command;
 
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
-use crate::others::bind_policies;
+use crate::others::{bind, bind_policies};
 
 const NAMESPACE: &str = "label";
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 /// The numbers of containers with which the growth of the time is measured.
 const FEW: usize = 10;
 const MANY: usize = 50;
+pub(crate) const VARIABLES: usize = 25;
 /// Lets the other servers handle a pod before the next one is created.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     Box::pin(crate::others::measure(rig, sizes, report)).await?;
+    Box::pin(compare_variables(rig, sizes, report)).await?;
     report.say("admission policies for the label");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
     bind_policies(rig, NAMESPACE).await?;
@@ -54,6 +58,47 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.row("label_50_to_10_ratio", many / few, "", Target::AtMost((MANY / FEW) as f64), "-");
     let version = rig.bed.control_plane().minor_version();
     report.note(format!("label: on Kubernetes 1.{version}, {few:.1} ms for {FEW} containers, {many:.1} ms for {MANY}"));
+    Ok(())
+}
+
+/// Each version's policies see a namespace of their own.
+async fn compare_variables(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
+    report.say("a pod with 25 variables, beside the last release");
+    let released = releases::last().export(&["charts"])?.context("this clone lacks the release")?;
+    let lines = String::from_iter((0..VARIABLES).map(|n| format!("KEY_{n}=secret/label/web#KEY_{n}\n")));
+    let pod: Pod = serde_json::from_value(json!({
+        "metadata": {
+            "name": "web",
+            "labels": {"pod.boostport.com/vault-approle": "label.web"},
+            "annotations": {"pod.boostport.com/vault-secret-env": lines},
+        },
+        "spec": {"containers": [{"name": "app", "image": "simulated"}]},
+    }))?;
+    let dry_run = PostParams { dry_run: true, ..PostParams::default() };
+
+    let mut versions = Vec::new();
+    for (namespace, tree) in [("this-version", &*repository()), ("last-release", released.path())] {
+        fake_pods::create_namespace(&rig.client, namespace).await?;
+        bind(rig, tree, namespace, &[""]).await?;
+
+        let pods: Api<Pod> = Api::namespaced(rig.client.clone(), namespace);
+        let is_injected = async || Ok(pods.create(&dry_run, &pod).await.ok().filter(is_changed).map(drop));
+        poll_until("the policies", LIMIT, is_injected).await?;
+        versions.push((pods, Vec::new()));
+    }
+
+    for _ in 0..sizes.deliveries {
+        for (pods, times) in &mut versions {
+            tokio::time::sleep(PAUSE).await;
+            let before = Instant::now();
+            pods.create(&dry_run, &pod).await?;
+            times.push(before.elapsed().as_secs_f64() * 1_000.0);
+        }
+    }
+
+    let (ours, theirs) = (quantile(&mut versions[0].1, 0.5)?, quantile(&mut versions[1].1, 0.5)?);
+    report.row("admission_25_to_release_ratio", ours / theirs, "", Target::AtMost(1.2), "-");
+    report.note(format!("a pod with {VARIABLES} variables: {ours:.1} ms, and {theirs:.1} ms with the release"));
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The policies are bound to one of two namespaces. They take turns, because the machine's speed changes within minutes.
 
+use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -18,34 +19,37 @@ use crate::label::{LIMIT, PAUSE};
 
 const CHECKED: &str = "with-policies";
 const ORDINARY: &str = "an ordinary value";
+const ONLY_TEMPLATES: &str = "with-templates";
 const UNCHECKED: &str = "without-policies";
 /// The parts of the names of the policies that see the objects of others.
-const POLICIES: [&str; 3] = ["-helm-objects", "-warnings", "-workloads"];
+const POLICIES: [&str; 5] = ["-helm-objects", "-secret-readers", "-templates", "-warnings", "-workloads"];
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     report.say("the objects of others");
-    for namespace in [CHECKED, UNCHECKED] {
+    for namespace in [CHECKED, ONLY_TEMPLATES, UNCHECKED] {
         fake_pods::create_namespace(&rig.client, namespace).await?;
     }
 
+    bind(rig, &repository(), ONLY_TEMPLATES, &["-templates"]).await?;
     bind_policies(rig, CHECKED).await?;
     let forgotten = pod(1, "vault:secret/a#k");
     poll_until("the warning", LIMIT, async || Ok(is_warned(rig, CHECKED, &forgotten).await?.then_some(()))).await?;
     ensure!(!is_warned(rig, UNCHECKED, &forgotten).await?, "the policy must see only one namespace");
 
     // Without a reference, the policies read all variables and values.
-    for (row, object, most) in [
-        ("unlabelled_added_p50_ms", pod(2, ORDINARY), 1.0),
-        ("unlabelled_50_added_p50_ms", pod(50, ORDINARY), 5.0),
-        ("deployment_added_p50_ms", deployment(2), 1.0),
-        ("deployment_50_added_p50_ms", deployment(50), 5.0),
-        ("secret_added_p50_ms", secret_from_helm(100), 1.0),
-        ("secret_1_mib_added_p50_ms", secret_from_helm(1 << 20), 5.0),
+    for (row, checked, object, most) in [
+        ("unlabelled_added_p50_ms", CHECKED, pod(2, ORDINARY), 1.0),
+        ("unlabelled_50_added_p50_ms", CHECKED, pod(50, ORDINARY), 5.0),
+        ("deployment_added_p50_ms", CHECKED, deployment(2), 1.0),
+        ("deployment_50_added_p50_ms", CHECKED, deployment(50), 5.0),
+        ("templates_added_p50_ms", ONLY_TEMPLATES, deployment(2), 0.2),
+        ("secret_added_p50_ms", CHECKED, secret_from_helm(100), 1.0),
+        ("secret_1_mib_added_p50_ms", CHECKED, secret_from_helm(1 << 20), 5.0),
     ] {
         let mut without = Vec::new();
         let mut with = Vec::new();
         for _ in 0..sizes.deliveries {
-            for (namespace, times) in [(UNCHECKED, &mut without), (CHECKED, &mut with)] {
+            for (namespace, times) in [(UNCHECKED, &mut without), (checked, &mut with)] {
                 tokio::time::sleep(PAUSE).await;
                 let before = Instant::now();
                 ensure!(!is_warned(rig, namespace, &object).await?, "an ordinary object gets a warning");
@@ -61,15 +65,22 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
 /// Installs the chart's policies that see the objects of others, and binds them to one namespace.
 pub(crate) async fn bind_policies(rig: &Rig, namespace: &str) -> Result<()> {
+    bind(rig, &repository(), namespace, &POLICIES).await
+}
+
+/// Installs the policies with these parts in their names, from the chart of this tree.
+pub(crate) async fn bind(rig: &Rig, tree: &Path, namespace: &str, parts: &[&str]) -> Result<()> {
+    let version = rig.bed.control_plane().mutating_policy_version();
     let mut helm = Command::new(testbed::helm()?);
-    helm.arg("template").arg(repository().join("charts/kubernetes-vault")).env("HOME", rig.bed.directory());
-    helm.args(["--namespace", namespace]);
+    helm.arg("template").arg(tree.join("charts/kubernetes-vault")).env("HOME", rig.bed.directory());
+    helm.args(["--namespace", namespace, &format!("--set=injection.apiVersion={version}")]);
     let output = helm.arg("--set=installation.name=bench").output().await?;
     ensure!(output.status.success(), "helm: {}", String::from_utf8_lossy(&output.stderr));
     let mut objects = documents(&String::from_utf8(output.stdout)?)?;
 
-    objects.retain(|object| POLICIES.iter().any(|part| object["metadata"]["name"].to_string().contains(part)));
-    for binding in objects.iter_mut().filter(|object| object["kind"] == "ValidatingAdmissionPolicyBinding") {
+    objects.retain(|object| object["kind"].to_string().contains("AdmissionPolicy"));
+    objects.retain(|object| parts.iter().any(|part| object["metadata"]["name"].to_string().contains(part)));
+    for binding in objects.iter_mut().filter(|object| object["kind"].to_string().contains("Binding")) {
         binding["spec"]["matchResources"]["namespaceSelector"]["matchLabels"] =
             json!({"kubernetes.io/metadata.name": namespace});
     }

@@ -5,7 +5,7 @@
 # Each must arrive byte for byte. variables.yaml has a variable of the same name.
 declare -A VALUES=(
     [PASSWORD]=first
-    [EMPTY]=
+    [EMPTY]=''
     [LINES]=$'one\n\n  # two \nPASSWORD=three\n'
     [DOLLARS]='$(PASSWORD) $$ ${PASSWORD} `id`'
     [QUOTES]=$' "a" \\n \\\\ \\" #\t\\'

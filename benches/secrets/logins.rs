@@ -7,13 +7,14 @@ use anyhow::{Context as _, Result};
 use serde_json::json;
 use support::releases;
 
-use super::runs::{COMPARED, Run, Runs, SECTION, set_up_vault};
+use super::runs::{COMPARED, NOTHING, Run, Runs, SECTION, Wanted, set_up_vault};
 use crate::helpers::controller::{Controller, Settings};
 use crate::helpers::distance;
 use crate::helpers::report::{Report, Target, quantile};
 use crate::helpers::rig::Rig;
 use crate::helpers::sizes::Sizes;
 use crate::helpers::vault_agent::Login;
+use crate::label::VARIABLES;
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
@@ -42,7 +43,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
         runs.login = login;
         let (mut ours, mut agent) = (Vec::new(), Vec::new());
         for _ in 0..sizes.init_starts {
-            ours.push(runs.with_login().await?.until_files_ms);
+            ours.push(runs.with_login(COMPARED).await?.until_files_ms);
             agent.push(runs.agent().await?.until_files_ms);
         }
         let (ours, agent) = (quantile(&mut ours, 0.5)?, quantile(&mut agent, 0.5)?);
@@ -52,12 +53,17 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 
     let near_with_tls = Login { address: vault.address().to_owned(), ..far_with_account.clone() };
     let logins = [
-        (["login_near_to_release_ratio", "init_peak_near_to_release_ratio"], near_with_tls),
-        (["login_far_to_release_ratio", "init_peak_far_to_release_ratio"], far_with_account),
+        (["login_near_to_release_ratio", "init_peak_near_to_release_ratio"], near_with_tls.clone(), COMPARED),
+        (
+            ["start_25_to_release_ratio", "init_peak_25_to_release_ratio"],
+            near_with_tls,
+            Wanted { variables: VARIABLES, ..NOTHING },
+        ),
+        (["login_far_to_release_ratio", "init_peak_far_to_release_ratio"], far_with_account, COMPARED),
     ];
-    for (names, login) in logins {
+    for (names, login, wanted) in logins {
         runs.login = login;
-        compare_starts(&mut runs, &released, sizes, names, report).await?;
+        compare_starts(&mut runs, &released, wanted, sizes, names, report).await?;
     }
 
     runs.login = far;
@@ -68,6 +74,7 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
 async fn compare_starts<'a>(
     runs: &mut Runs<'a>,
     released: &'a Path,
+    wanted: Wanted,
     sizes: &Sizes,
     [time_name, peak_name]: [&'static str; 2],
     report: &mut Report,
@@ -76,10 +83,10 @@ async fn compare_starts<'a>(
     let mut theirs = Vec::new();
     for _ in 0..sizes.init_starts {
         runs.init = released;
-        theirs.push(runs.with_login().await?);
+        theirs.push(runs.with_login(wanted).await?);
 
         runs.init = &runs.rig.init;
-        ours.push(runs.with_login().await?);
+        ours.push(runs.with_login(wanted).await?);
     }
 
     let time: fn(&Run) -> f64 = |run| run.until_files_ms;

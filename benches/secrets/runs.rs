@@ -14,6 +14,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use crate::helpers::controller::peak_kib;
 use crate::helpers::rig::Rig;
 use crate::helpers::vault_agent::{self, Login};
+use crate::label::VARIABLES;
 
 pub(super) const SECTION: &str = "secrets";
 const ISSUE: &str = "pki/issue/secrets";
@@ -42,10 +43,12 @@ pub(super) struct Wanted {
     pub(super) keystore: bool,
     /// The size of a text to resolve, or 0.
     pub(super) text_bytes: usize,
+    /// Each is a key of one secret.
+    pub(super) variables: usize,
 }
 
-pub(super) const COMPARED: Wanted = Wanted { kv: FEW, certificate: true, keystore: false, text_bytes: 0 };
-pub(super) const NOTHING: Wanted = Wanted { kv: 0, certificate: false, keystore: false, text_bytes: 0 };
+pub(super) const COMPARED: Wanted = Wanted { kv: FEW, certificate: true, ..NOTHING };
+pub(super) const NOTHING: Wanted = Wanted { kv: 0, certificate: false, keystore: false, text_bytes: 0, variables: 0 };
 
 /// One start of an init container.
 pub(super) struct Run {
@@ -83,6 +86,9 @@ pub(super) async fn set_up_vault(rig: &Rig) -> Result<()> {
         vault.write_secret(&format!("{SECTION}/{n}"), &json!({"password": format!("p{n:031}")})).await?;
     }
 
+    let keys: Value = (0..VARIABLES).map(|n| (format!("KEY_{n}"), format!("p{n:031}"))).collect();
+    vault.write_secret(&format!("{SECTION}/web"), &keys).await?;
+
     // Vault's search for an RSA key takes a random time, which would hide that of the clients.
     vault.write("sys/mounts/pki", &json!({"type": "pki"})).await?;
     vault.write("pki/root/generate/internal", &json!({"common_name": "root", "key_type": "ec", "ttl": "48h"})).await?;
@@ -113,7 +119,8 @@ impl Wanted {
 
     fn paths(self, directory: &Path) -> Vec<PathBuf> {
         let copy = (self.text_bytes > 0).then(|| directory.join("copy/config/text"));
-        self.files().map(|(name, ..)| directory.join(SECTION).join(name)).chain(copy).collect()
+        let variables = (self.variables > 0).then(|| directory.join(SECTION).join("app.env"));
+        self.files().map(|(name, ..)| directory.join(SECTION).join(name)).chain(copy).chain(variables).collect()
     }
 }
 
@@ -128,6 +135,11 @@ impl Runs<'_> {
         let mut command = Command::new(self.init);
         command.env_clear().env("VAULT_ROLE_ID", &self.role_id).env("CREDENTIALS_PATH", directory);
         command.env("SECRET_FILES", lines).env("SECRETS_PATH", directory.join(SECTION));
+        if wanted.variables > 0 {
+            let lines = (0..wanted.variables).map(|n| format!("app/KEY_{n}=secret/{SECTION}/web#KEY_{n}\n"));
+            command.env("SECRET_ENV", String::from_iter(lines)).env("DUPLICATE_VARIABLES", "first,last");
+            command.env_remove("SECRETS_PATH").env("SECRET_ENV_PATH", directory.join(SECTION));
+        }
         // So that the memory of `keep` includes its work.
         command.env("SECRET_REFRESH_INTERVAL", "2s");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
@@ -163,15 +175,15 @@ impl Runs<'_> {
         Ok(run)
     }
 
-    pub(super) async fn with_login(&mut self) -> Result<Run> {
-        let Some(token) = self.login.account_token.clone() else { return self.init_container(COMPARED).await };
+    pub(super) async fn with_login(&mut self, wanted: Wanted) -> Result<Run> {
+        let Some(token) = self.login.account_token.clone() else { return self.init_container(wanted).await };
         let directory = self.next_directory();
         std::fs::create_dir_all(directory.join(SECTION))?;
 
-        let mut command = self.our_command(COMPARED, &directory);
+        let mut command = self.our_command(wanted, &directory);
         command.env_remove("VAULT_ROLE_ID").env("VAULT_AUTH_ROLE", SECTION).env("VAULT_AUTH_TOKEN_PATH", token);
         command.env("VAULT_ADDR", &self.login.address).envs(self.login.ca.iter().map(|ca| ("VAULT_CACERT", ca)));
-        Started::new(&mut command, COMPARED, directory)?.finish().await.context("the init container")
+        Started::new(&mut command, wanted, directory)?.finish().await.context("the init container")
     }
 
     pub(super) async fn agent(&mut self) -> Result<Run> {
