@@ -109,7 +109,8 @@ fn store() -> Result<()> {
     let logins = "--set=injection.enabled=true,injection.apiVersion=v1,serviceAccountLogin.enabled=true,\
          serviceAccountLogin.method=kubernetes,vault.addr=https://a";
 
-    for (store, policies) in [("teams/kv-2.0/", 2), ("system", 2), ("", 0), ("null", 0)] {
+    // Each login has a policy for pods, and one that applies the same rules to their templates.
+    for (store, policies) in [("teams/kv-2.0/", 4), ("system", 4), ("", 0), ("null", 0)] {
         let objects = objects(&[logins, &format!("--set=installation.store={store}")])?;
         let variables = objects.iter().filter_map(|object| object["spec"]["variables"].as_array()).flatten();
         let lists = variables.filter(|one| one["name"] == "env").filter_map(|one| one["expression"].as_str());

@@ -79,8 +79,9 @@ async fn named_objects(release: &Release<'_>) -> Result<()> {
     let expected = [("secret/db", false), ("configmap/web", true), ("configmap/all", true), ("secret/other", true)];
     ensure!(mounted_objects(&stored)? == expected, "{spec}");
 
+    // A source of envFrom stays, because it may override a key of a resolved object.
     let stored = release.accepted(&pod(&[RESOLVE, ("unresolved-references", "ignore")], given)).await?;
-    ensure!(mounted_objects(&stored)? == expected[..2], "{stored}");
+    ensure!(mounted_objects(&stored)? == expected[..3], "{stored}");
     Ok(())
 }
 

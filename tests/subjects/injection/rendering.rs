@@ -141,7 +141,8 @@ pub(super) fn key_exchange() -> Result<()> {
     let mut kinds = with_variable("classical")?;
     kinds.sort_by_key(Value::to_string);
     let policy = "MutatingAdmissionPolicy";
-    ensure!(kinds == ["Deployment", policy, policy, "StatefulSet"], "{kinds:?}");
+    let for_templates = "ValidatingAdmissionPolicy";
+    ensure!(kinds == ["Deployment", policy, policy, "StatefulSet", for_templates, for_templates], "{kinds:?}");
 
     ensure!(with_variable("null")?.is_empty() && with_variable("post-quantum")?.is_empty());
     ensure!(with_variable("classic").is_err_and(|error| error.to_string().contains("'classical'")));
