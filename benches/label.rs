@@ -30,7 +30,6 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Result<()> {
     Box::pin(crate::others::measure(rig, sizes, report)).await?;
-    Box::pin(compare_variables(rig, sizes, report)).await?;
     report.say("admission policies for the label");
     fake_pods::create_namespace(&rig.client, NAMESPACE).await?;
     bind_policies(rig, NAMESPACE).await?;
@@ -58,7 +57,9 @@ pub(crate) async fn measure(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Re
     report.row("label_50_to_10_ratio", many / few, "", Target::AtMost((MANY / FEW) as f64), "-");
     let version = rig.bed.control_plane().minor_version();
     report.note(format!("label: on Kubernetes 1.{version}, {few:.1} ms for {FEW} containers, {many:.1} ms for {MANY}"));
-    Ok(())
+
+    // Last, because it leaves the policies of two charts installed.
+    Box::pin(compare_variables(rig, sizes, report)).await
 }
 
 /// Each version's policies see a namespace of their own.
@@ -96,7 +97,8 @@ async fn compare_variables(rig: &Rig, sizes: &Sizes, report: &mut Report) -> Res
         }
     }
 
-    let (ours, theirs) = (quantile(&mut versions[0].1, 0.5)?, quantile(&mut versions[1].1, 0.5)?);
+    let ours = quantile(&mut versions[0].1, 0.5)?;
+    let theirs = quantile(&mut versions[1].1, 0.5)?;
     report.row("admission_25_to_release_ratio", ours / theirs, "", Target::AtMost(1.2), "-");
     report.note(format!("a pod with {VARIABLES} variables: {ours:.1} ms, and {theirs:.1} ms with the release"));
     Ok(())

@@ -92,6 +92,14 @@ impl Container {
     pub fn keys(&self) -> impl Iterator<Item = &Key> {
         self.variables.iter().filter_map(|variable| variable.key.as_ref())
     }
+
+    /// The keys from which `envFrom` could define this variable. The first one that exists wins.
+    pub fn env_from_keys(&self, variable: &str) -> impl Iterator<Item = Key> {
+        self.env_from.iter().rev().filter_map(move |source| {
+            let name = variable.strip_prefix(&source.prefix)?.to_owned();
+            Some(Key { object: source.object.clone(), name, is_optional: true })
+        })
+    }
 }
 
 impl Description {

@@ -2,6 +2,7 @@
 
 use zeroize::Zeroizing;
 
+use crate::line::OPTIONAL;
 use crate::text::{self, Piece};
 
 /// The kubelet's buffer holds 64 KiB with the line feed. A longer line breaks all later variables.
@@ -10,11 +11,21 @@ const LINE_BYTES_MAX: usize = (64 << 10) - 1;
 /// Linux starts no program with a longer `NAME=value`: its limit is 128 KiB with the final NUL.
 const VARIABLE_BYTES_MAX: usize = (128 << 10) - 1;
 
-/// The key of a variable from a Secret or ConfigMap is at most this long.
-const LONGEST_KEY: &str = "VAULT_KEY_9999";
-
 /// The way out for a variable that a Secret or ConfigMap cannot define.
 pub const AS_LINE: &str = "Define the variable with a line of the annotation pod.boostport.com/vault-secret-env";
+
+/// Why a variable is refused, and what to do. The init container prints both sentences, and `lint` shows them apart.
+#[derive(Debug, thiserror::Error)]
+#[error("{cause}. {remedy}.")]
+pub struct UnusableVariable {
+    pub cause: String,
+    pub remedy: String,
+}
+
+/// The policy gives this key to the second definition of the variable with this index.
+pub fn variable_key(index: usize) -> String {
+    format!("VAULT_KEY_{index}")
+}
 
 /// Refuses a value that the kubelet would change, or that would define another variable. The error says what the value is
 /// or has, and names none of its characters.
@@ -34,29 +45,31 @@ pub fn definition(name: &str, value: &[u8]) -> Result<Zeroizing<Vec<u8>>, &'stat
 }
 
 /// The kubelet skips the definition of an empty value, so a plain value of a Secret or ConfigMap must not be one.
-pub fn check_plain_value(value: &[u8]) -> Result<(), &'static str> {
-    if value.is_empty() { Err("is empty") } else { definition(LONGEST_KEY, value).map(drop) }
+pub fn check_plain_value(key: &str, value: &[u8]) -> Result<(), &'static str> {
+    if value.is_empty() { Err("is empty") } else { definition(key, value).map(drop) }
 }
 
-/// Says why a later source of `envFrom` cannot win, and what to do. `why` is from [`check_plain_value`].
-pub fn override_refusal(origin: &str, why: &str) -> String {
-    format!(
-        "The value of {origin} overrides an earlier source of envFrom, and {why}. Delete that variable from the \
-         container's env, so that the kubelet sets it from envFrom"
-    )
+/// A later source of `envFrom` cannot win. `why` is from [`check_plain_value`].
+pub fn override_refusal(origin: &str, why: &str) -> UnusableVariable {
+    UnusableVariable {
+        cause: format!("The value of {origin} overrides an earlier source of envFrom, and {why}"),
+        remedy: "Delete that variable from the container's env, so that the kubelet sets it from envFrom".to_owned(),
+    }
 }
 
-/// Says why an optional variable must not hide a reference of `envFrom`, and what to do.
-pub fn fallback_refusal(name: &str, origin: &str) -> String {
-    format!(
-        "The variable {name} is optional, and without its key envFrom would give it the reference in {origin}. Delete \
-         that key from its object"
-    )
+/// An optional variable must not hide a reference of `envFrom`.
+pub fn fallback_refusal(name: &str, origin: &str) -> UnusableVariable {
+    UnusableVariable {
+        cause: format!(
+            "The variable {name} is optional, and without its key envFrom would give it the reference in {origin}"
+        ),
+        remedy: "Delete that key from its object".to_owned(),
+    }
 }
 
-/// Fails if this value of a Secret or ConfigMap cannot be relied on as a variable, whatever Vault holds. The error has a
-/// sentence for the cause, and one for the remedy.
-pub fn check_object_value(value: &str) -> Result<(), String> {
+/// Fails if this value of a Secret or ConfigMap cannot be relied on as a variable, whatever Vault holds. The cause
+/// continues a sentence about the value.
+pub fn check_object_value(value: &str) -> Result<(), UnusableVariable> {
     let mut own_text = Zeroizing::new(String::new());
     let mut may_be_empty = true;
 
@@ -68,22 +81,24 @@ pub fn check_object_value(value: &str) -> Result<(), String> {
             }
             Piece::Reference { words, .. } => {
                 own_text.push_str("value");
-                may_be_empty &= words.split_whitespace().any(|word| word.eq_ignore_ascii_case("optional"));
+                may_be_empty &= words.split_whitespace().any(|word| word.eq_ignore_ascii_case(OPTIONAL));
             }
             Piece::Invalid { .. } => return Ok(()),
         }
     }
 
     if may_be_empty && !own_text.is_empty() {
-        return Err(format!(
-            "it is optional, and without its key the variable would keep the reference. {AS_LINE}, and delete the key if envFrom reads it"
-        ));
+        return Err(UnusableVariable {
+            cause: "it is optional, and without its key the variable would keep the reference".to_owned(),
+            remedy: format!("{AS_LINE}, and delete the key if envFrom reads it"),
+        });
     }
 
-    let defined = definition(LONGEST_KEY, own_text.as_bytes());
-    defined
-        .map(drop)
-        .map_err(|why| format!("the text around its references {why}. {AS_LINE}, or mount the key as a file"))
+    // The shortest key refuses nothing that could work. The length is checked again with the real value.
+    definition(&variable_key(0), own_text.as_bytes()).map(drop).map_err(|why| UnusableVariable {
+        cause: format!("the text around its references {why}"),
+        remedy: format!("{AS_LINE}, or mount the key as a file"),
+    })
 }
 
 #[cfg(test)]
@@ -105,8 +120,19 @@ mod tests {
     #[test]
     fn limits_count_the_name_and_the_quotes() {
         let fits = |value: &str| definition("A", value.as_bytes()).is_ok();
-        let (line, lines) = ("x".repeat(65_531), "x\n".repeat(65_534) + "x");
+
+        let line = "x".repeat(65_531);
         assert!(fits(&line) && !fits(&(line + "x")));
+
+        let lines = "x\n".repeat(65_534) + "x";
         assert!(fits(&lines) && !fits(&(lines + "x")));
+    }
+
+    #[test]
+    fn limit_of_a_plain_value_counts_its_own_key() {
+        let value = "x".repeat(65_521);
+
+        assert_eq!(check_plain_value(&variable_key(9), value.as_bytes()), Ok(()));
+        assert!(check_plain_value(&variable_key(10), value.as_bytes()).is_err());
     }
 }

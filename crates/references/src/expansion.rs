@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::encoding::Encoding;
+use crate::env_file::UnusableVariable;
 use crate::place::{Holder, Outline, Place};
 
 /// A variable may use another one, which uses a third. Longer chains are not followed.
@@ -128,12 +129,15 @@ pub fn remedy(what: &str, reference: &str) -> String {
     )
 }
 
-/// Says why `$(NAME)` of an optional variable is refused, and what to write.
-pub fn optional_refusal(what: &str) -> String {
-    format!(
-        "The variable is optional, and without it the kubelet would leave {what} as text. Write \"$NAME\" for a shell, \
-         or give the variable the value ${{vault:PATH#KEY optional}}, which is empty without the key"
-    )
+/// `what` is the `$(NAME)` of an optional variable.
+pub fn optional_refusal(what: &str) -> UnusableVariable {
+    let remedy = "Write \"$NAME\" for a shell, or give the variable the value ${vault:PATH#KEY optional}, which is \
+                  empty without the key";
+
+    UnusableVariable {
+        cause: format!("The variable is optional, and without it the kubelet would leave {what} as text"),
+        remedy: remedy.to_owned(),
+    }
 }
 
 #[cfg(test)]

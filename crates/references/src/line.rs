@@ -23,6 +23,8 @@ const CONTAINER_BYTES_MAX: usize = 63;
 /// All containers that mount the volume can read the file, whatever their user.
 pub const MODE: u32 = 0o444;
 
+pub(crate) const OPTIONAL: &str = "optional";
+
 /// One reference, and where its value goes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Line {
@@ -202,7 +204,7 @@ impl Options {
         for word in words {
             let word = word.to_ascii_lowercase();
             match word.split_once('=') {
-                None if word == "optional" && !options.is_optional => options.is_optional = true,
+                None if word == OPTIONAL && !options.is_optional => options.is_optional = true,
                 Some(("decode", "base64")) if !options.is_base64 => options.is_base64 = true,
                 Some(("encode", "pkcs12")) if !options.encodes() => options.is_truststore = true,
                 Some(("encode", name)) if !options.encodes() => {

@@ -18,6 +18,7 @@ impl Place {
     pub fn remedy(&self, refusal: &Refusal, reference: &str) -> String {
         let when =
             |condition: &str, encoding: &str| format!("If {condition}, write ${{vault:{reference} encode={encoding}}}");
+
         let as_it_is = when("the application reads the bytes as they are", "none");
         let for_shell = when("a shell reads the text", "shell");
         let for_grafana = format!(r#"If Grafana reads the text, write """${{vault:{reference} encode=ini}}""""#);
@@ -47,10 +48,12 @@ impl Place {
                     // In a block, that would name the file around it.
                     if self.block.is_some() { "" } else { "yaml, " }
                 );
+
                 let likely = match likely_format(*unknown, self.block.is_some()) {
                     _ if unknown.is_in_section && unknown.quotes == Quotes::None => Some(for_grafana),
                     likely => likely.map(|(condition, encoding)| when(condition, encoding)),
                 };
+
                 likely.into_iter().chain([as_it_is, formats]).collect()
             }
             (_, Syntax::Unknown(_)) => vec![IN_DOUBLE_QUOTES.to_owned(), as_it_is],

@@ -49,9 +49,14 @@ impl Pod {
 
             // A new key and an old value need different steps, so neither may hide the other.
             let of_new_keys = secret.filter(|_| self.has_summary()).and_then(|secret| in_pod.of_added_keys(secret));
-            let (version, vault_version) = (verdict.version, verdict.vault_version);
+            let of_new_keys = of_new_keys.map(|of_keys| Verdict {
+                version: verdict.version,
+                vault_version: verdict.vault_version,
+                ..of_keys
+            });
+
             verdicts.extend((of_new_keys.is_none() || !verdict.is_proven()).then(|| verdict.about(&source)));
-            verdicts.extend(of_new_keys.map(|verdict| Verdict { version, vault_version, ..verdict }.about(&source)));
+            verdicts.extend(of_new_keys.map(|verdict| verdict.about(&source)));
         }
 
         verdicts.extend(self.of_other_sources(selection, answers, times));

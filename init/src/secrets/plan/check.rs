@@ -98,7 +98,7 @@ pub(super) fn optional_variables(pod: &PodObjects, plan: &Plan) -> Result<BTreeS
 
         let is_checked = !pod.ignores_references || pod.is_named(&key.object);
         if is_checked && text::first_unresolved(&text::searchable(&value)).is_some() {
-            refuse(Some(format!("{}.", fallback_refusal(name, &key.origin()))))?;
+            refuse(Some(fallback_refusal(name, &key.origin()).to_string()))?;
         }
         with_default.extend((!value.is_empty()).then(|| format!("{container}/{name}")));
     }
@@ -110,9 +110,7 @@ pub(super) fn optional_variables(pod: &PodObjects, plan: &Plan) -> Result<BTreeS
 fn from_env_from(pod: &PodObjects, container: &str, name: &str) -> Result<Option<(Key, Content)>, ExitError> {
     let containers = pod.description.containers.iter().filter(|one| one.name == container);
 
-    for env_from in containers.flat_map(|one| &one.env_from).rev() {
-        let Some(key) = name.strip_prefix(&env_from.prefix) else { continue };
-        let key = Key { object: env_from.object.clone(), name: key.to_owned(), is_optional: true };
+    for key in containers.flat_map(|one| one.env_from_keys(name)) {
         if let Some(value) = pod.value(&key)? {
             return Ok(Some((key, value)));
         }

@@ -6,12 +6,13 @@
 use std::path::PathBuf;
 
 use references::encoding::Encoding;
+use references::env_file::variable_key;
 use references::line::Line;
 use references::uses::Place;
 use references::{place, text};
 
 use super::objects::{self, PodObjects};
-use super::snapshot::{Destination, Snapshot, variable_key};
+use super::snapshot::{Destination, Snapshot};
 use super::template::{Resolved, Template};
 use super::{Plan, check};
 use crate::exit::{Cause, ExitError};

@@ -11,13 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use references::description::Description;
 use references::encoding::Encoding;
+use references::env_file::variable_key;
 use references::expansion;
 use references::line::{Options, Target};
 use references::place::{Holder, Place};
 use references::text::{self, Unresolved};
 use references::variable::is_plain_sentence;
 
-use super::snapshot::{Destination, variable_key};
+use super::snapshot::Destination;
 use super::{OPT_OUT, Plan, enclosing_variable, objects};
 use crate::exit::{Cause, ExitError};
 use crate::variables::{Get, invalid};
@@ -157,7 +158,7 @@ impl VariablePlaces {
                     let why = expansion::optional_refusal(&format!("$({name})"));
                     return Err(ExitError::new(
                         Cause::Reference,
-                        format!("Cannot use {name} in {}. {why}.", text.describe()),
+                        format!("Cannot use {name} in {}. {why}", text.describe()),
                     ));
                 } else if !place.keeps_all() {
                     let what = if is_direct { format!("$({name})") } else { "$(...)".to_owned() };

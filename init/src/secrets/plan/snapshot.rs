@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use references::env_file::{check_object_value, check_plain_value, override_refusal};
+use references::env_file::{check_object_value, check_plain_value, override_refusal, variable_key};
 use references::place::Holder;
 use references::text::{self, Piece};
 use references::uses::{Place, Use};
@@ -116,13 +116,13 @@ impl Snapshot {
 
             match (as_template(&origin, &value)?, destination) {
                 (Some(_), _) if !pod.is_named(&used.key.object) => {
-                    return Err(failed(format!("{}.", override_refusal(&origin, "must arrive as text"))));
+                    return Err(failed(override_refusal(&origin, "must arrive as text").to_string()));
                 }
                 (Some(_), Destination::Variable { .. }) if pod.duplicates == Duplicates::First => {
                     return Err(lost_definition(&origin, "has a reference, which would arrive as text"));
                 }
                 (Some(content), destination @ Destination::Variable { .. }) => {
-                    check_object_value(&content.0).map_err(|why| failed(format!("Cannot resolve {origin}: {why}.")))?;
+                    check_object_value(&content.0).map_err(|why| failed(format!("Cannot resolve {origin}: {why}")))?;
                     snapshot.texts.push(Text { origin, destination, content });
                 }
                 (Some(content), destination) => snapshot.texts.push(Text { origin, destination, content }),
@@ -130,7 +130,7 @@ impl Snapshot {
                     copies[volume].insert(path, File { mode, content: value });
                 }
                 (None, Destination::Variable { container, key }) => {
-                    let content = plain_variable(pod, used, &value)?;
+                    let content = plain_variable(pod, used, &key, &value)?;
                     let destination = Destination::Variable { container, key };
                     snapshot.texts.extend(content.map(|content| Text { origin, destination, content }));
                 }
@@ -185,20 +185,15 @@ impl Snapshot {
     }
 }
 
-/// The policy gives this key to the second definition of the variable with this index.
-pub(super) fn variable_key(index: usize) -> String {
-    format!("VAULT_KEY_{index}")
-}
-
 /// A plain value is saved too. The kubelet reads the object again when it restarts a container, and an edit may have made
 /// a reference of the value by then.
 ///
 /// `None`: the kubelet skips our `fileKeyRef`, so the pod's own definition stays.
-fn plain_variable(pod: &PodObjects, used: &Use, value: &[u8]) -> Result<Option<Secret>, ExitError> {
+fn plain_variable(pod: &PodObjects, used: &Use, key: &str, value: &[u8]) -> Result<Option<Secret>, ExitError> {
     let origin = used.key.origin();
 
-    match (check_plain_value(value), pod.duplicates) {
-        (Err(why), _) if used.is_override => Err(failed(format!("{}.", override_refusal(&origin, why)))),
+    match (check_plain_value(key, value), pod.duplicates) {
+        (Err(why), _) if used.is_override => Err(failed(override_refusal(&origin, why).to_string())),
         (_, Duplicates::First) if used.is_override => {
             Err(lost_definition(&origin, "would not override the earlier one"))
         }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use references::description::Description;
-use references::env_file::check_plain_value;
+use references::env_file::{check_plain_value, variable_key};
 use references::text::{Position, is_kept_ciphertext, searchable};
 use references::uses::{KeyNames, Place as UsePlace, uses};
 
@@ -88,10 +88,6 @@ impl<'a> Entry<'a> {
 
     pub(super) fn needs_label(&self) -> bool {
         self.takes_mark() && self.object.kind == "Secret" && our_entry(self.object.node, "labels", MARK.0).is_none()
-    }
-
-    pub(super) fn has_reference_in(&self, key: &str) -> bool {
-        self.references.contains_key(key)
     }
 
     fn takes_mark(&self) -> bool {
@@ -212,9 +208,10 @@ impl<'a> Keys<'a> {
 
         for used in uses(description, &key_names(description, &entries), resolved) {
             let of_object = &entries[used.key.object.as_str()];
-            if used.is_override {
+            if let (true, UsePlace::Variable { index, .. }) = (used.is_override, &used.place) {
                 let values = of_object.iter().filter_map(|entry| entry.data.values.get(used.key.name.as_str()));
-                let why = values.map(|value| check_plain_value(&value.bytes)).find_map(Result::err);
+                let why =
+                    values.map(|value| check_plain_value(&variable_key(*index), &value.bytes)).find_map(Result::err);
                 reads.overrides.push((used.key.origin(), why));
             }
             if let (UsePlace::File { .. }, Some(entry)) = (&used.place, of_object.first()) {

@@ -88,15 +88,14 @@ impl<'a> PodCheck<'a, '_> {
             let (only, name) = target.split_once('/').unwrap_or(("", target));
 
             for container in description.containers.iter().filter(|one| only.is_empty() || one.name == only) {
-                let last = container.env_from.iter().rev().find_map(|source| {
-                    let key = name.strip_prefix(&source.prefix)?;
-                    let entries = keys.find(self.object.namespace, &source.object);
-                    Some((entries.into_iter().find(|entry| entry.data.values.contains_key(key))?, key))
+                let last = container.env_from_keys(name).find_map(|key| {
+                    let entries = keys.find(self.object.namespace, &key.object);
+                    Some((entries.into_iter().find(|entry| entry.data.values.contains_key(&*key.name))?, key.name))
                 });
 
-                if let Some((entry, key)) = last.filter(|(entry, key)| entry.has_reference_in(key)) {
+                if let Some((entry, key)) = last.filter(|(entry, key)| entry.has_reference(Some(key))) {
                     let refusal = fallback_refusal(name, &format!("{}, key {key}", entry.data.name));
-                    self.results.findings.add(entry.location(key, 1), message::unusable_variable(&refusal));
+                    self.results.findings.add(entry.location(&key, 1), message::unusable_variable(&refusal));
                 }
             }
         }
@@ -207,7 +206,7 @@ impl<'a> PodCheck<'a, '_> {
         let holder = path.map_or(Holder::Variable, |path| Holder::File { path, key: read.key });
         let text = searchable(&content.bytes);
         if let (None, Err(why)) = (path, check_object_value(&text)) {
-            return findings.add(read.location(), message::not_for_a_variable(&why));
+            return findings.add(read.location(), message::not_for_a_variable(why));
         }
 
         let encodings = places::check(&text, read.found, holder, location, &mut self.results.encodings, findings);

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use ::references::env_file::UnusableVariable;
 use ::references::place::Refusal;
 
 use super::{IGNORE, Malformed, Message, OWN_SECRET, advice, error, note, unchecked};
@@ -139,15 +140,14 @@ pub(crate) fn raw_expansion(is_in_url: bool, remedy: &str) -> Message {
     advice("no-encoding", cause, remedy)
 }
 
-/// The init container prints the same text, whose first sentence is the cause.
-pub(crate) fn unusable_variable(text: &str) -> Message {
-    let (cause, remedy) = text.split_once(". ").unwrap_or_default();
-
-    error("not-for-a-variable", format!("{cause}."), format!("{remedy}."))
+pub(crate) fn unusable_variable(why: &UnusableVariable) -> Message {
+    error("not-for-a-variable", format!("{}.", why.cause), format!("{}.", why.remedy))
 }
 
-pub(crate) fn not_for_a_variable(text: &str) -> Message {
-    unusable_variable(&format!("The init container cannot give a variable this value, because {text}"))
+pub(crate) fn not_for_a_variable(why: UnusableVariable) -> Message {
+    let cause = format!("The init container cannot give a variable this value, because {}", why.cause);
+
+    unusable_variable(&UnusableVariable { cause, ..why })
 }
 
 pub(crate) fn read_by_grafana(reference: &str) -> Message {

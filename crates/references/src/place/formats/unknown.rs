@@ -8,6 +8,7 @@ use crate::quotes::{Grammar, Kind, Quotes, REFERENCE};
 /// Each line is read alone, because an apostrophe in one must not change the quotes of all others.
 pub(in crate::place) fn spans(text: &str) -> Vec<Span> {
     let is_markup = wire::byte_order_mark::strip(text).trim_start().starts_with('<');
+
     let mut is_in_section = false;
     let mut open_document = None;
     let mut previous = "";
@@ -28,6 +29,7 @@ pub(in crate::place) fn spans(text: &str) -> Vec<Span> {
         if !line.trim_start().starts_with('#') || is_in_open_quotes {
             has_open_quotes ^= (line.matches('"').count() - line.matches("\\\"").count()) % 2 == 1;
         }
+
         if !line.contains(REFERENCE) {
             continue;
         }
@@ -48,6 +50,7 @@ pub(in crate::place) fn spans(text: &str) -> Vec<Span> {
                 || line.trim_start().starts_with("- "),
             ..Unknown::default()
         };
+
         for (kind, content) in tokens(text, start..start + line.len(), Grammar::Unknown) {
             spans.push(match kind {
                 Kind::Comment if !of_line.is_expanded() => Span::of_words(content, Syntax::Comment),
