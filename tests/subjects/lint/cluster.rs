@@ -36,6 +36,8 @@ async fn check(shell: &Shell) -> Result<()> {
     .await?;
 
     let expected = json!([
+        ["depends-on-values", "note", "depends-on-value"],
+        ["depends-on-values", "note", "depends-on-value"],
         ["from-helm", "advice", "unread-object"],
         ["from-helm", "error", "not-marked"],
         ["in-argument", "error", "unresolved-field"],

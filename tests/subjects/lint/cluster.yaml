@@ -40,6 +40,19 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
+metadata: {name: depends-on-values, namespace: before-upgrade}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: depends-on-values}}
+  template:
+    metadata:
+      labels: {app: depends-on-values, pod.boostport.com/vault-approle: a}
+      annotations: {pod.boostport.com/vault-secret-files: .env=secret/a format=env}
+    spec:
+      containers: [{name: app, image: busybox, env: [{name: URL, value: "amqp://app:${vault:secret/a#k}@queue"}]}]
+---
+apiVersion: apps/v1
+kind: Deployment
 metadata: {name: of-bank-vaults, namespace: before-upgrade}
 spec:
   replicas: 0

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use support::pages::block;
 use testbed::{Testbed, poll_until};
 
 use crate::helpers::LIMIT;
+use crate::helpers::pages::OTHER;
 use crate::injection::dry_run;
 use crate::rotation::{NAMESPACE, SECRET, apply, list, template, wait_for_event, with_installation};
 
@@ -26,6 +28,9 @@ pub(super) async fn each_kubelet(bed: &Testbed) -> Result<()> {
             let mut pod = pod(&format!("on-{minor}"), "approle", "empty");
             pod["metadata"]["annotations"]["testbed/kubelet-minor"] = json!(minor.to_string());
             pods.push((pod, (minor >= 35).then_some(WITH_EMPTY)));
+        }
+        for minor in [34, 35] {
+            pods.push((by_hand(bed, minor).await?, (minor >= 35).then_some("[red]  unset")));
         }
         for kept in ["first", "last"] {
             for lists in [&["containers"][..], &["containers", "initContainers"]] {
@@ -80,6 +85,19 @@ async fn admitted(bed: &Testbed, name: &str, key: &str) -> Result<Value> {
     let metadata = json!({"name": name, "labels": metadata["labels"], "annotations": metadata["annotations"]});
 
     Ok(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": stored["spec"]}))
+}
+
+/// The application reads its variable as the manual shows for manual injection.
+async fn by_hand(bed: &Testbed, minor: u32) -> Result<Value> {
+    let mut pod = admitted(bed, &format!("by-hand-on-{minor}"), "colour").await?;
+    pod["metadata"]["annotations"]["testbed/kubelet-minor"] = json!(minor.to_string());
+
+    let shown: Value = serde_yaml::from_str(&block(OTHER, "variable")?)?;
+    for field in ["env", "volumeMounts"] {
+        pod["spec"]["containers"][0][field] = shown[field].clone();
+    }
+
+    Ok(pod)
 }
 
 /// Each container of these lists keeps the first or the last definition of a name, at the place of the first.

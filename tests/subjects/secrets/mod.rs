@@ -20,6 +20,7 @@ testbed::cases! {
     #[pages("docs/find-old-secrets.md")]
     #[slow] Cluster: secrets_proves_only_the_latest_values = proofs::seeded,
     #[slow] Cluster: secrets_proves_pods_with_hidden_lines = hand_written::remedies,
+    #[pages("docs/other-installations.md")]
     #[gate] Cluster: empty_value_is_an_empty_variable = empty::each_kubelet,
     #[pages("docs/references.md")]
     #[gate] Cluster: env_from_keeps_each_revision_working = env_from::revisions,
