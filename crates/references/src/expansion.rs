@@ -113,8 +113,10 @@ pub fn scripts(words: &[&str]) -> BTreeSet<usize> {
 
     // These take their options after the user's name too, and pass the word after `-c` to a shell.
     let after_su = words.iter().enumerate().skip_while(|(_, word)| !["su", "runuser"].contains(&program(word)));
-    let mut options =
-        after_su.filter(|(_, word)| word.starts_with('-') && (word.ends_with('c') || **word == "--command"));
+    // `runuser -u` starts no shell.
+    let mut options = after_su
+        .take_while(|(_, word)| **word != "-u" && !word.starts_with("--user"))
+        .filter(|(_, word)| word.starts_with('-') && (word.ends_with('c') || **word == "--command"));
     found.extend(options.next().map(|(index, _)| index + 1));
 
     found
@@ -172,6 +174,8 @@ mod tests {
             ("sh -c S _ -c a", &[2]),
             ("sh -c S _ zsh -lc S", &[2, 6]),
             ("su -s /bin/sh app -c S", &[5]),
+            ("runuser app -c S", &[3]),
+            ("runuser -u app -- server -c a", &[]),
             ("sh run.sh -c a", &[]),
             ("bash --rcfile -c a", &[]),
             ("nginx -c a", &[]),

@@ -90,3 +90,33 @@ sandboxed_test!(variable_that_comes_or_goes_needs_a_restart, async {
         assert_eq!(rig.variables(), expected);
     }
 });
+
+/// The second value is empty.
+fn emptied(path: &str, n: usize, value: usize) -> Answer {
+    if path != "kv/data/a" || value != 2 {
+        return answer(path, n, value);
+    }
+
+    Answer::Json(200, r#"{"data":{"data":{"k":""},"metadata":{"version":2}}}"#.to_owned())
+}
+
+sandboxed_test!(sidecar_refuses_an_empty_value_that_env_from_would_replace, async {
+    let objects = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(objects.path().join("configmap/defaults")).unwrap();
+    std::fs::write(objects.path().join("configmap/defaults/A"), "default").unwrap();
+
+    let rig = Rig::with(emptied).await;
+    let variables = [
+        ("SECRET_ENV", "app/A=kv/a#k optional"),
+        ("POD_OBJECTS", "container app\nconfigmap/defaults required envFrom\nenv A"),
+        ("POD_OBJECTS_PATH", objects.path().to_str().unwrap()),
+        OFTEN,
+    ];
+
+    rig.set(1);
+    let mut keep = rig.start(&variables).await;
+
+    rig.set(2);
+    keep.wait_for_log("would keep the value of envFrom").await;
+    assert_eq!(rig.variables(), "A='CANARY-1'\n");
+});

@@ -36,6 +36,7 @@ async fn check(shell: &Shell) -> Result<()> {
     .await?;
 
     let expected = json!([
+        ["depends-on-values", "advice", "no-pod"],
         ["depends-on-values", "note", "depends-on-value"],
         ["depends-on-values", "note", "depends-on-value"],
         ["from-helm", "advice", "unread-object"],

@@ -18,40 +18,57 @@ const SHOW: [&str; 3] =
 const WITH_EMPTY: &str = "red [] a: unset";
 const WITH_WORD: &str = "red [red] ared:red unset";
 
+/// The kubelet names this variable if it does not find the last lines of the file.
+const KUBELET_CHECK: &str = "VAULT_NEEDS_KUBELET_1_35";
+
 pub(super) async fn each_kubelet(bed: &Testbed) -> Result<()> {
     with_installation(bed, async |shell| {
         shell.one(&format!("vault kv patch {SECRET} empty= 'dollar=k3$Xy9z'")).await?;
         shell.one("kubectl -n rotation create configmap defaults --from-literal=VALUE=default").await?;
 
-        let mut pods = vec![(pod("role", "role", "empty"), Some(WITH_EMPTY)), (truncated(bed).await?, None)];
+        let mut pods =
+            vec![(pod("role", "role", "empty"), Ok(WITH_EMPTY)), (truncated(bed).await?, Err(KUBELET_CHECK))];
         for minor in [33, 34, 35, 37, 38] {
             let mut pod = pod(&format!("on-{minor}"), "approle", "empty");
             pod["metadata"]["annotations"]["testbed/kubelet-minor"] = json!(minor.to_string());
-            pods.push((pod, (minor >= 35).then_some(WITH_EMPTY)));
+            pods.push((pod, if minor >= 35 { Ok(WITH_EMPTY) } else { Err(KUBELET_CHECK) }));
         }
         for minor in [34, 35] {
-            pods.push((by_hand(bed, minor).await?, (minor >= 35).then_some("[red]  unset")));
+            pods.push((by_hand(bed, minor).await?, if minor >= 35 { Ok("[red]  unset") } else { Err(KUBELET_CHECK) }));
         }
         for kept in ["first", "last"] {
-            for lists in [&["containers"][..], &["containers", "initContainers"]] {
-                pods.push((merged(bed, "colour", kept, lists).await?, Some(WITH_WORD)));
-                pods.push((merged(bed, "empty", kept, lists).await?, None));
+            for (lists, cause) in
+                [(&["containers"][..], KUBELET_CHECK), (&["containers", "initContainers"], "a webhook")]
+            {
+                pods.push((merged(bed, "colour", kept, lists).await?, Ok(WITH_WORD)));
+                pods.push((merged(bed, "empty", kept, lists).await?, Err(cause)));
             }
         }
 
         let mut unknown = pod("unknown-role", "approle", "colour");
         unknown["metadata"]["labels"]["pod.boostport.com/vault-approle"] = json!("rotation.other");
-        pods.extend([(pod("missing", "approle", "other"), None), (unknown, None)]);
+        pods.extend([(pod("missing", "approle", "other"), Err("#other")), (unknown, Err("rotation.other"))]);
 
         let mut in_script = pod("in-script", "approle", "dollar");
         in_script["spec"]["containers"][0]["command"] = json!(["sh", "-ce", "echo $(VALUE)"]);
-        pods.push((in_script, None));
+        pods.push((in_script, Err("which it would change")));
+
+        let mut with_default = pod("with-default", "approle", "empty");
+        with_default["metadata"]["annotations"] = json!({
+            "pod.boostport.com/vault-secret-env": format!("VALUE={SECRET}#empty optional"),
+            "pod.boostport.com/vault-unresolved-references": "ignore",
+        });
+        pods.push((with_default, Err("would keep the value of envFrom")));
 
         apply(bed, &Vec::from_iter(pods.iter().map(|(pod, _)| pod.clone()))).await?;
         for (pod, expected) in &pods {
             let name = pod["metadata"]["name"].as_str().context("the pod has no name")?;
-            let printed = outcome(bed, name).await?;
-            ensure!(printed.as_deref() == *expected, "{name} has printed {printed:?}");
+            let outcome = outcome(bed, name).await?;
+            let is_expected = match &outcome {
+                Ok(printed) => *expected == Ok(printed),
+                Err(message) => expected.is_err_and(|cause| message.contains(cause)),
+            };
+            ensure!(is_expected, "{name} has the outcome {outcome:?}, and not {expected:?}");
         }
 
         wait_for_event(bed, "missing", "SecretsNotWritten", "#other").await?;
@@ -131,19 +148,20 @@ async fn truncated(bed: &Testbed) -> Result<Value> {
     Ok(pod)
 }
 
-/// Returns what the application has printed, or `None` if our init container or the kubelet stops it.
-async fn outcome(bed: &Testbed, name: &str) -> Result<Option<String>> {
+/// Returns what the application has printed, or the message with which our init container or the kubelet stops it.
+async fn outcome(bed: &Testbed, name: &str) -> Result<Result<String, String>> {
     poll_until(&format!("the start or the failure of {name}"), LIMIT, || async {
         let pods = list(bed, &format!("/api/v1/{{}}/pods?fieldSelector=metadata.name={name}")).await?;
         let [init, app] = ["initContainerStatuses", "containerStatuses"].map(|list| &pods[0]["status"][list][0]);
 
-        let is_refused = |status: &Value| status["state"]["waiting"]["reason"] == "CreateContainerConfigError";
-        if is_refused(init) || is_refused(app) || init["lastState"]["terminated"]["exitCode"] == 10 {
-            return Ok(Some(None));
+        let states = [&init["state"]["waiting"], &app["state"]["waiting"], &init["lastState"]["terminated"]];
+        let is_refusal = |state: &&Value| state["reason"] == "CreateContainerConfigError" || state["exitCode"] == 10;
+        if let Some(refusal) = states.into_iter().find(is_refusal) {
+            return Ok(Some(Err(refusal["message"].to_string())));
         }
 
         let log = bed.logs(NAMESPACE, name, "app").unwrap_or_default();
-        Ok(log.ends_with('\n').then(|| Some(log.trim().to_owned())))
+        Ok(log.ends_with('\n').then(|| Ok(log.trim().to_owned())))
     })
     .await
 }

@@ -7,6 +7,11 @@
     expression: size(variables.resolved) > 0
   - name: ignoresReferences
     expression: variables.options[?'unresolved-references'].orValue(variables.unresolvedReferences) == 'ignore'
+  # A source of `envFrom` may override a key of a resolved object, and shows through an optional variable.
+  - name: checksEnvFrom
+    expression: |-
+      !variables.ignoresReferences || variables.resolves ||
+        variables.references.exists(references, references.exists(e, e.value.matches(r'\soptional')))
   # For each volume, its sources. `object` is empty for a token or the downward API. Unlike other lists, `sources` can
   # be null.
   - name: volumeSources
@@ -46,7 +51,7 @@
   # POD_OBJECTS, or empty if there is nothing to resolve or check. crates/references/src/description.rs has its format.
   - name: description
     expression: |-
-      variables.ignoresReferences && !variables.resolves || size(variables.objectVolumes) == 0 &&
+      !variables.checksEnvFrom || size(variables.objectVolumes) == 0 &&
           variables.keyRefs.all(refs, size(refs) == 0) && variables.containers.all(c, size(c.envFrom) == 0) ? '' : (
         (object.spec.?securityContext.?fsGroup.hasValue() ? ['fsGroup'] : []) +
         variables.ownVolumes.transformList(i, v, variables.volumeSources[i].exists(s, s.object != ''),
@@ -70,12 +75,12 @@
   # Linux starts no program with a variable of 128 KiB. The second limit keeps the next search within CEL's budget.
   - name: hasTooManyObjects
     expression: size(variables.description) > 100000 || size(variables.mentionedObjects) > 500
-  # The objects that our containers mount. A source of `envFrom` may override a key of a resolved object.
+  # The objects that our containers mount.
   - name: objects
     expression: |-
       variables.hasTooManyObjects ? [] : variables.mentionedObjects.transformList(i, name,
         variables.mentionedObjects.indexOf(name) == i && (!variables.ignoresReferences || name in variables.resolved ||
-          variables.resolves && ['required', 'optional'].exists(need, variables.description.contains(name + ' ' + need + ' envFrom'))),
+          ['required', 'optional'].exists(need, variables.description.contains(name + ' ' + need + ' envFrom'))),
         name)
   # Any user can read these. A missing object delays the pod only if it is to be resolved, and the pod needs it.
   - name: objectSources

@@ -164,7 +164,7 @@
         ['IN_STATEFUL_SET', 'statefulset.kubernetes.io/pod-name' in object.metadata.labels ? 'true' : ''],
         ['SETTINGS_FROM_LABEL', variables.hasSecrets ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
-        ['UNRESOLVED_REFERENCES', variables.ignoresReferences && (variables.resolves || size(variables.podTexts) > 0) ? 'ignore' : ''],
+        ['UNRESOLVED_REFERENCES', variables.ignoresReferences && size(variables.objects) + size(variables.podTexts) > 0 ? 'ignore' : ''],
         ['ADDED_VARIABLES', variables.addedVariables.join('\n')],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? 'first' : ''],
         ['DUPLICATE_VARIABLES', variables.definesTwice ? '$(DUPLICATE_VARIABLES),last' : ''],

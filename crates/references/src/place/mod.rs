@@ -40,6 +40,8 @@ pub struct Place {
     format: Option<Encoding>,
     syntax: Syntax,
     edges: Edges,
+    /// A shell would drop an empty value here.
+    is_own_word: bool,
     in_string: InString,
     url: Option<UrlPart>,
     /// The string holds JSON, whose escapes come before those of the file.
@@ -63,6 +65,7 @@ impl Place {
             format: None,
             syntax: Syntax::Whole,
             edges: Edges::default(),
+            is_own_word: false,
             in_string: InString::default(),
             url: None,
             is_in_json: false,
@@ -135,12 +138,22 @@ impl Place {
 
     /// `encoded` is the value after [`Encoding::apply`].
     pub fn write<'a>(&self, encoded: &'a [u8]) -> Result<Written<'a>, Refusal> {
-        let written = self.write_in(self.url, encoded)?;
+        let Some(block) = &self.block else { return self.write_in(self.url, encoded) };
 
-        match (&self.block, str::from_utf8(&written.bytes)) {
-            (Some(block), Ok(text)) if block.is_ended_by(text) => Ok(Written::only(block.indented(text))),
-            _ => Ok(written),
-        }
+        // `encode=none`, the usual remedy, would take the indentation of such a value for that of the block.
+        let looks_indented = str::from_utf8(encoded).is_ok_and(|text| block.holds_further_lines(text));
+        let written = self.write_in(self.url, encoded).map_err(|refusal| match refusal {
+            Refusal::UnknownFormat if looks_indented => Refusal::MaybeIndented,
+            refusal => refusal,
+        })?;
+
+        let Some(text) = str::from_utf8(&written.bytes).ok().filter(|text| block.is_ended_by(text)) else {
+            return Ok(written);
+        };
+
+        // With a single line, the author has written `|-` to drop the line break that `echo` adds.
+        let indented = block.indented(text);
+        Ok(if text.trim_end().contains('\n') { indented } else { Written { removed: Removed::Nothing, ..indented } })
     }
 
     fn write_in<'a>(&self, url: Option<UrlPart>, encoded: &'a [u8]) -> Result<Written<'a>, Refusal> {
@@ -190,8 +203,7 @@ impl Place {
     pub fn keeps(&self, value: &[u8]) -> bool {
         // A pattern that matches no file stays, as in `psql $(URL)`.
         if matches!(self.syntax, Syntax::Shell(Quotes::None)) {
-            let ends_word = |edge: Option<char>| edge.is_none_or(|c| c.is_whitespace() || ";&|<>()".contains(c));
-            let is_lost = value.is_empty() && ends_word(self.edges.before) && ends_word(self.edges.after);
+            let is_lost = value.is_empty() && self.is_own_word;
             return !is_lost && self.keeps_in_url(value) && str::from_utf8(value).is_ok_and(is_shell_word);
         }
 

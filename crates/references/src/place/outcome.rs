@@ -37,6 +37,10 @@ pub enum Refusal {
     UrlReader,
     #[error("it is unknown whether the value is already percent-encoded")]
     MaybeEncoded,
+    #[error("it is unknown whether the value already has the indentation of its YAML block")]
+    MaybeIndented,
+    #[error("the YAML block would drop the value's last line break")]
+    LastLineBreak,
 }
 
 impl Written<'_> {

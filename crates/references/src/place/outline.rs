@@ -77,6 +77,7 @@ impl Outline {
                 encoding,
                 format: known.and(format),
                 edges: span.edges_at(text, offset),
+                is_own_word: is_own_word(text, offset),
                 in_string: span.in_string_at(offset),
                 url: urls.get(&offset).copied(),
                 is_in_json: false,
@@ -139,6 +140,13 @@ impl Outline {
 
         Ok(content)
     }
+}
+
+/// A reference next to this one may be empty too.
+fn is_own_word(text: &str, offset: usize) -> bool {
+    let neighbours = [text[..offset].chars().next_back(), text[offset + 1..].chars().next()];
+
+    neighbours.into_iter().flatten().all(|c| c.is_whitespace() || c == REFERENCE || ";&|<>()`".contains(c))
 }
 
 impl Place {

@@ -11,6 +11,7 @@ use crate::quotes::Quotes;
 
 const BEFORE_DOCUMENT: &str = "Assign the reference to a variable before the here-document, and write $NAME here";
 const IN_DOUBLE_QUOTES: &str = "Put the whole string in double quotes, or change the value";
+const AROUND_THE_SETTING: &str = r#", and put """ on each side of the setting's whole value"#;
 const AS_VARIABLE: &str = "For Next.js or dotenv-expand, use an environment variable in place of this line";
 
 impl Place {
@@ -21,7 +22,7 @@ impl Place {
 
         let as_it_is = when("the application reads the bytes as they are", "none");
         let for_shell = when("a shell reads the text", "shell");
-        let for_grafana = format!(r#"If Grafana reads the text, write """${{vault:{reference} encode=ini}}""""#);
+        let for_grafana = when("Grafana reads the text", "ini") + AROUND_THE_SETTING;
         let otherwise = "Otherwise change the value".to_owned();
 
         let sentences = match (refusal, &self.syntax) {
@@ -29,6 +30,11 @@ impl Place {
             (Refusal::MaybeEncoded, _) => {
                 vec![when("Vault holds the password itself", "url"), when("Vault holds it percent-encoded", "none")]
             }
+            (Refusal::MaybeIndented, _) => vec![
+                when("Vault holds it with that indentation", "none"),
+                "Otherwise give the value a block or a file of its own".to_owned(),
+            ],
+            (Refusal::LastLineBreak, _) => vec!["Write | in place of |- before that block".to_owned()],
             (Refusal::UrlReader, _) => vec![when("the application decodes the URL", "url"), as_it_is],
             (Refusal::Url, _) => vec![when("the value is one part of the URL", "url"), as_it_is],
             (Refusal::DotenvReader, _) => {

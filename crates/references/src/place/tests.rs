@@ -163,6 +163,7 @@ fn part_of_a_url_is_encoded() {
         ("", "amqp://a:R@db", "", "k3$&;=:!*(,)", "k3%24%26%3B%3D%3A%21%2A%28%2C%29"),
         ("", "postgres://R@db", "", "a:b/c+:", "a:b%2Fc%2B%3A"),
         ("", "postgres://a:R@db/shop", "", "50%41", "50%2541"),
+        ("", "postgres://a:R@db/shop", "", "a{%3Ck#", "a%7B%253Ck%23"),
         ("", "postgres://a:R@db/shop", "none", "k3%2F", "k3%2F"),
         ("", "postgres://R:b@db", "", "a:b", "a%3Ab"),
         ("", "https://a/R/c", "", "b/c?d", "b/c%3Fd"),
@@ -200,6 +201,7 @@ fn doubt_in_a_url_or_a_string_is_refused() {
         ("a.yaml", "a: \"password 'R'\"", "it's", Refusal::InString),
         ("a.yaml", "a: Bearer R", "a #b", Refusal::Format),
         ("a.yaml", "a: |\n  B=R\n", "$b", Refusal::UnknownFormat),
+        ("a.yaml", "a: |\n  b: c\n  R\n", "d:\n  e: f\n", Refusal::MaybeIndented),
         ("a.yaml", "a: b\nR\n", "c: d", Refusal::UnknownFormat),
         ("a.sh", "cat <<EOF\na=R\nEOF\n", "$b", Refusal::UnknownFormat),
         ("a.sh", "sh -c \"run R\"", "$b", Refusal::UnknownFormat),
@@ -267,6 +269,34 @@ fn block_of_yaml_keeps_the_last_line_break() {
 
     assert_eq!(filled("a.yaml", "a: |\n  R\nb: c\n", "", "").unwrap(), "a: |\n  \nb: c\n");
     assert_eq!(filled("a.yaml", "a: |-\n  R\n", "", "one\ntwo").unwrap(), "a: |-\n  one\n  two\n");
+}
+
+#[test]
+fn bytes_without_an_encoding_keep_their_last_line_break_in_a_block() {
+    let in_block = |value| filled("a.yaml", "a: |-\n  # b\n  R\n", "none", value).unwrap();
+
+    assert_eq!(in_block("one\ntwo\n"), "a: |\n  # b\n  one\n  two\n  \n");
+    assert_eq!(in_block("one\n"), "a: |-\n  # b\n  one\n  \n");
+}
+
+#[test]
+fn only_a_header_of_yaml_opens_a_block() {
+    for (first_line, is_block) in [
+        ("a: |", true),
+        ("a: !!binary &b |2+ # c", true),
+        ("\"a\": |\r", true),
+        ("- |", true),
+        ("--- |", true),
+        ("a:\n |", true),
+        ("[ -f a ] || {", false),
+        ("\"$a\" |", false),
+        ("{ a; } |", false),
+        ("| b", false),
+    ] {
+        let filled = filled("config", &format!("{first_line}\n  echo \"R\"\n"), "none", "one\ntwo").unwrap();
+
+        assert_eq!(filled.contains("one\n  two"), is_block, "{first_line}");
+    }
 }
 
 #[test]

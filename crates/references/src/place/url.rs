@@ -141,7 +141,8 @@ impl UrlPart {
     }
 
     pub(super) fn write(self, value: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
-        if self.is_credential() && is_encoded(value) {
+        // An encoder would have left no character that this part forbids.
+        if self.is_credential() && is_encoded(value) && self.allows(value) {
             return Err(Refusal::MaybeEncoded);
         }
 

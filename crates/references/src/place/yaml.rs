@@ -33,24 +33,29 @@ impl Block {
             return None;
         }
 
-        let mut written = Written::only(self.indented(value));
-        if value.ends_with('\n') && !self.dashes.is_empty() {
-            written.removed = Removed::Dashes(self.dashes.clone());
-        }
-        Some(written)
+        Some(self.indented(value))
     }
 
-    /// Whether a line of the text would end the block. A value may be stored with its indentation.
-    pub(super) fn is_ended_by(&self, text: &str) -> bool {
+    /// Whether each further line of the text starts inside the block. A value may be stored with its indentation.
+    pub(super) fn holds_further_lines(&self, text: &str) -> bool {
         let mut further_lines = text.split('\n').skip(1).filter(|line| !line.is_empty()).peekable();
         let is_inside = |line: &str| line.len() - line.trim_start_matches(' ').len() >= self.indent;
 
-        let is_indented = further_lines.peek().is_some() && further_lines.all(is_inside);
-        self.keeps_lines && text.contains('\n') && !is_indented
+        self.keeps_lines && further_lines.peek().is_some() && further_lines.all(is_inside)
     }
 
-    pub(super) fn indented(&self, text: &str) -> String {
-        text.replace('\n', &format!("\n{}", " ".repeat(self.indent)))
+    /// Whether a line of the text would end the block.
+    pub(super) fn is_ended_by(&self, text: &str) -> bool {
+        self.keeps_lines && text.contains('\n') && !self.holds_further_lines(text)
+    }
+
+    pub(super) fn indented(&self, text: &str) -> Written<'static> {
+        let mut written = Written::only(text.replace('\n', &format!("\n{}", " ".repeat(self.indent))));
+        if text.ends_with('\n') && !self.dashes.is_empty() {
+            written.removed = Removed::Dashes(self.dashes.clone());
+        }
+
+        written
     }
 }
 

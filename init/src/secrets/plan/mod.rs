@@ -14,7 +14,7 @@ pub(crate) mod template;
 pub(super) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use references::certificate::Issued;
@@ -29,11 +29,15 @@ use self::readers::Readers;
 pub(crate) use self::readers::Usage;
 use self::snapshot::{Destination, Snapshot};
 use self::template::{Resolved, Template};
+use super::write_files::read_current_file;
 use crate::exit::{self, Cause, ExitError};
 use crate::variables::{self, Command, Get, flag, interval, invalid};
 
 const SECRETS_PATH: &str = "/vault/secrets";
 const SECRET_ENV_PATH: &str = "/vault/env";
+
+/// The init container saves [`Plan::with_default`] in this file of `SECRET_ENV_PATH`, for the sidecar.
+pub(super) const WITH_DEFAULT_FILE: &str = "with-default";
 
 /// The name that the policy gives the volume at SECRETS_PATH.
 const SECRETS_VOLUME: &str = "vault-secrets";
@@ -65,7 +69,7 @@ pub(crate) struct Plan {
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
     pub(super) variable_places: VariablePlaces,
-    /// `envFrom` has a value for these optional variables. Only the init container reads that.
+    /// `envFrom` has a value for these optional variables, each as `CONTAINER/NAME`.
     pub(super) with_default: BTreeSet<String>,
     /// `None` with manual injection.
     pub(super) duplicates: Option<Duplicates>,
@@ -88,9 +92,10 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
         check::added_variables(objects, &plan, get)?;
     }
 
-    if let Some(objects) = &objects {
-        plan.with_default = check::optional_variables(objects, &plan)?;
-    }
+    plan.with_default = match &objects {
+        Some(objects) => check::optional_variables(objects, &plan)?,
+        None => saved_defaults(&plan.env_path),
+    };
 
     if get("SECRET_RESOLVE").is_some() {
         plan.add_objects(objects.as_ref(), get)?;
@@ -110,6 +115,13 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
     }
 
     Ok((!is_empty).then_some(plan))
+}
+
+/// The file exists only if a variable has a default. If the whole volume is unreadable, the sidecar fails with that cause.
+fn saved_defaults(env_path: &Path) -> BTreeSet<String> {
+    let content = read_current_file(env_path, WITH_DEFAULT_FILE).unwrap_or_default();
+
+    String::from_utf8_lossy(&content).lines().map(str::to_owned).collect()
 }
 
 impl Plan {

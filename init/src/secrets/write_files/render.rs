@@ -127,11 +127,12 @@ fn placed_contents<'a>(plan: &Plan, entry: &Entry, values: &'a Values) -> Result
     }
 
     for (_, content) in &mut all {
-        *content = match place.write(content) {
-            Ok(written) if written.removed == Removed::Nothing => written.bytes.into_owned().into(),
-            Ok(_) => return Err(refused(plan, entry, place, &Refusal::Format)),
-            Err(refusal) => return Err(refused(plan, entry, place, &refusal)),
-        };
+        let written = place.write(content).and_then(|written| match written.removed {
+            Removed::Nothing => Ok(written.bytes.into_owned()),
+            Removed::Quotes => Err(Refusal::Format),
+            Removed::Dashes(_) => Err(Refusal::LastLineBreak),
+        });
+        *content = written.map_err(|refusal| refused(plan, entry, place, &refusal))?.into();
     }
 
     Ok(all)

@@ -9,7 +9,7 @@ use references::line::MODE;
 
 use super::convert::Content;
 use super::env_file::{self, KUBELET_CHECK, KUBELET_FILE, NO_EMPTY_VALUE};
-use crate::secrets::plan::{Duplicates, Plan};
+use crate::secrets::plan::{Duplicates, Plan, WITH_DEFAULT_FILE};
 use crate::secrets::tree::{File, Tree};
 use crate::variables;
 
@@ -94,6 +94,10 @@ impl<'a> VariableFiles<'a> {
         let file = |pieces: &[&[u8]]| File { mode: MODE, content: pieces.concat().into() };
         if !self.by_container.is_empty() {
             tree.insert(KUBELET_FILE.to_owned(), file(&[KUBELET_CHECK.as_bytes()]));
+        }
+        if !self.plan.with_default.is_empty() {
+            let names = String::from_iter(self.plan.with_default.iter().map(|name| format!("{name}\n")));
+            tree.insert(WITH_DEFAULT_FILE.to_owned(), file(&[names.as_bytes()]));
         }
 
         for (container, Definitions { lines, needs_empty_fallback }) in self.by_container {

@@ -75,6 +75,16 @@ fn scan(text: &str, offset: usize) -> Scanner<'_> {
     scanner
 }
 
+/// Whether the `|` or `>` at the start of `rest` opens a block. In a text that is not YAML, it may be a shell's operator.
+fn is_block_header(before: &str, rest: &str) -> bool {
+    let after = rest[1..].trim_start_matches(|c: char| c.is_ascii_digit() || "+-".contains(c)).trim_start();
+    let is_tag_or_anchor = |word: &&str| word.starts_with(['!', '&']);
+    let indicator = before.split_whitespace().rfind(|word| !is_tag_or_anchor(word));
+
+    (after.is_empty() || after.starts_with('#'))
+        && indicator.is_none_or(|word| word.ends_with(':') || ["-", "?", "---"].contains(&word))
+}
+
 impl Scanner<'_> {
     /// Returns the offset after the token that starts with `c`.
     fn token(&mut self, c: char) -> usize {
@@ -202,7 +212,9 @@ impl Scanner<'_> {
             end = start + offset + line.len();
         }
 
-        if text[start..end].contains(REFERENCE) {
+        if is_block_header(&text[self.line_start..self.offset], &text[self.offset..start])
+            && text[start..end].contains(REFERENCE)
+        {
             self.blocks.push((self.offset..self.offset + header.len(), start..end));
         }
 

@@ -97,6 +97,10 @@ fn empty_value_must_not_drop_a_word_of_a_script() {
         written(&[LINE, ALL_DEFINITIONS, ("POD_TEXT_0", "app words\nsh\n-c\n_"), ("POD_TEXT_1", &argument)], "").is_ok()
     };
 
-    assert!(!with("run --password $(A) --user b"));
-    assert!(with("run --password \"$(A)\"") && with("run --password=$(A)"));
+    for script in ["run --password $(A) --user b", "run $(A)$(A);"] {
+        assert!(!with(script), "{script}");
+    }
+    for script in ["run \"$(A)\"", "run --password=$(A)", "export B=$(A); run", "B=$(A) run", "run $(A)/path"] {
+        assert!(with(script), "{script}");
+    }
 }

@@ -10,16 +10,16 @@ use super::text_writer;
 
 const BCRYPT: &str = "$2b$12$k3Xy9z./Q";
 const PEM: &str = "-----BEGIN KEY-----\nMIIB+k3/Xy9z\n-----END KEY-----\n";
+const NESTED: &str = "db:\n  user: app\n";
 const YAML: Holder = File("app.yaml");
 
 /// Each has a text, a value that is refused there, the condition that holds for its reader, and that reader.
-const CONDITIONS: [(Holder, &str, &str, &str, Parser); 14] = [
+const CONDITIONS: [(Holder, &str, &str, &str, Parser); 13] = [
     (UNKNOWN, "A=R\n", BCRYPT, "a shell reads the text", Shell("sh")),
     (UNKNOWN, "a: R\n", PEM, "the text is YAML", SerdeYaml),
     (UNKNOWN, "a: \"R\"\n", BCRYPT, "the text is YAML", SerdeYaml),
     (UNKNOWN, "<a>R</a>", "k3&Xy", "the text is XML", Python("xml")),
     (UNKNOWN, "[a]\nb = \"R\"\n", "k3\"Xy", "the string has the escapes of JSON", Python("tomllib")),
-    (File("grafana.ini"), "[security]\na = R\n", "k3#Xy;9z", "Grafana reads the text", GoIni),
     (File(".env"), "A=R\n", BCRYPT, "dotenv or python-dotenv reads the text", Node("dotenv")),
     (File(".env"), "A=R\n", "it's $k", "a shell reads the text", Shell("sh")),
     (Variable, "mongodb://app:R@db", "k3%2F", "Vault holds the password itself", Url),
@@ -88,6 +88,8 @@ fn advised_change_of_the_text_gives_the_exact_value() {
     for (holder, text, value, words, changed, expected, parser) in [
         (YAML, "a: x R", "k #3", "Put the whole string in double quotes", "a: \"x R\"", "x k #3", SerdeYaml),
         (YAML, "a: >\n  R", PEM, "on one line and in double quotes", "a: \"R\"", PEM, SerdeYaml),
+        (Variable, "a: |-\n  R\nb: c", PEM, "Write | in place of |-", "a: |\n  R\nb: c", PEM, SerdeYaml),
+        (YAML, "a: |\n  b: c\n  R", NESTED, "a block or a file of its own", "a: |\n  R", NESTED, SerdeYaml),
         (File("a.json"), r#"{"a": "b=c;d=R"}"#, "k;3", "a setting of its own", r#"{"d": "R"}"#, "k;3", SerdeJson),
         (
             File("a.sh"),
@@ -103,6 +105,19 @@ fn advised_change_of_the_text_gives_the_exact_value() {
 
         assert!(refusal.contains(words), "{refusal}");
         assert_read(parser, &text_writer(holder, changed, "")(value).unwrap(), expected);
+    }
+}
+
+#[test]
+fn advice_for_grafana_gives_the_exact_value() {
+    let value = "k3#X$y;9z";
+
+    for setting in ["R", "Bearer R"] {
+        let refusal = refusal(File("grafana.ini"), &format!("[a]\nb = {setting}\n"), value);
+        assert!(refusal.contains(r#"encode=ini}, and put """ on each side of the setting's whole value"#), "{refusal}");
+
+        let write = text_writer(File("grafana.ini"), &format!("[a]\nb = \"\"\"{setting}\"\"\"\n"), " encode=ini");
+        assert_read(GoIni, &write(value).unwrap(), &setting.replace('R', value));
     }
 }
 

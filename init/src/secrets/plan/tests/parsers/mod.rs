@@ -168,7 +168,7 @@ fn write_all<'a>(
             // A password needs no help in these formats, unless it looks percent-encoded. It is no host name.
             let is_usual = matches!(format.encoding, "yaml" | "json" | "url") && !place.contains("@R/");
             let is_ordinary = way == Way::Told && is_usual && generated.contains(value);
-            let may_be_encoded = value.contains('%') && refusal.contains("already percent-encoded");
+            let may_be_encoded = could_be_percent_encoded(value) && refusal.contains("already percent-encoded");
             if places::is_word(value) || (way == Way::Named || is_ordinary) && holds(value) && !may_be_encoded {
                 add("refused, but the place can hold it");
             }
@@ -176,6 +176,15 @@ fn write_all<'a>(
     }
 
     (cases, refused)
+}
+
+/// Each `%` starts an escape, and each other character is one that RFC 3986 lets an encoder leave.
+fn could_be_percent_encoded(value: &str) -> bool {
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+
+    value.contains('%')
+        && value.split('%').skip(1).all(is_escape)
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || "%-._~!$&()*+,;=:@/?".contains(c))
 }
 
 /// Returns a function from Vault's value to the application's text, or to the refusal.
