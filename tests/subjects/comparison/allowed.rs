@@ -1,4 +1,4 @@
-//! The differences from the last release that have an upgrade step in the changelog. A new release starts with an empty
+//! The differences from the last release that the changelog names. A new release starts with an empty
 //! table.
 //!
 //! Must never happen: a row that lets a pod with the right values lose something.
@@ -13,4 +13,14 @@ pub(super) struct Allowed {
     pub(super) covers: fn(&Difference<'_>) -> bool,
 }
 
-pub(super) const ALLOWED: &[Allowed] = &[];
+pub(super) const ALLOWED: &[Allowed] = &[Allowed {
+    what: "a pod that does not start gets an Event with the cause",
+    profiles: &[Profile::Readme, Profile::Restarts],
+    covers: explains_a_failed_start,
+}];
+
+fn explains_a_failed_start(difference: &Difference<'_>) -> bool {
+    difference.name.ends_with(" Event SecretsNotWritten")
+        && difference.old.is_none()
+        && matches!(difference.other_fact("phase"), Some("Pending" | "Failed"))
+}
