@@ -19,7 +19,8 @@ use crate::label::{LIMIT, PAUSE};
 
 const CHECKED: &str = "with-policies";
 const ORDINARY: &str = "an ordinary value";
-const ONLY_TEMPLATES: &str = "with-templates";
+/// Each policy has the namespace in its name, so this one must not contain a part of [`POLICIES`].
+const ONLY_TEMPLATES: &str = "with-one-policy";
 const UNCHECKED: &str = "without-policies";
 /// The parts of the names of the policies that see the objects of others.
 const POLICIES: [&str; 5] = ["-helm-objects", "-secret-readers", "-templates", "-warnings", "-workloads"];

@@ -1,5 +1,4 @@
-//! The differences from the last release that the changelog names. A new release starts with an empty
-//! table.
+//! The differences from the last release that the changelog names. A new release starts with an empty table.
 //!
 //! Must never happen: a row that lets a pod with the right values lose something.
 
