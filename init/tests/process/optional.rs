@@ -120,3 +120,15 @@ sandboxed_test!(sidecar_refuses_an_empty_value_that_env_from_would_replace, asyn
     keep.wait_for_log("would keep the value of envFrom").await;
     assert_eq!(rig.variables(), "A='CANARY-1'\n");
 });
+
+sandboxed_test!(sidecar_stops_if_it_cannot_read_the_defaults, async {
+    let rig = rig().await;
+    let variables = [("SECRET_ENV", "app/A=kv/a#k optional")];
+    let credentials = rig.init(tempfile::tempdir().unwrap(), &variables).await;
+    std::fs::create_dir(rig.volumes.env.path().join("..data/with-default")).unwrap();
+
+    let end = rig.keep(credentials, &variables).end().await;
+
+    assert_eq!(end.code, Some(4), "{}", end.log);
+    assert!(end.log.contains("with-default"), "{}", end.log);
+});

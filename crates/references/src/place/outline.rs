@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zeroize::Zeroizing;
 
 use super::Place;
+use super::characters::is_own_word;
 use super::formats::{self, Holder};
 use super::outcome::{Refusal, Removed};
 use super::span::{Span, span_at};
@@ -140,13 +141,6 @@ impl Outline {
 
         Ok(content)
     }
-}
-
-/// A reference next to this one may be empty too.
-fn is_own_word(text: &str, offset: usize) -> bool {
-    let neighbours = [text[..offset].chars().next_back(), text[offset + 1..].chars().next()];
-
-    neighbours.into_iter().flatten().all(|c| c.is_whitespace() || c == REFERENCE || ";&|<>()`".contains(c))
 }
 
 impl Place {

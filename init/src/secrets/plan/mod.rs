@@ -14,6 +14,7 @@ pub(crate) mod template;
 pub(super) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -94,7 +95,7 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
 
     plan.with_default = match &objects {
         Some(objects) => check::optional_variables(objects, &plan)?,
-        None => saved_defaults(&plan.env_path),
+        None => saved_defaults(&plan.env_path)?,
     };
 
     if get("SECRET_RESOLVE").is_some() {
@@ -117,11 +118,16 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
     Ok((!is_empty).then_some(plan))
 }
 
-/// The file exists only if a variable has a default. If the whole volume is unreadable, the sidecar fails with that cause.
-fn saved_defaults(env_path: &Path) -> BTreeSet<String> {
-    let content = read_current_file(env_path, WITH_DEFAULT_FILE).unwrap_or_default();
-
-    String::from_utf8_lossy(&content).lines().map(str::to_owned).collect()
+/// The file exists only if a variable has a default.
+fn saved_defaults(env_path: &Path) -> Result<BTreeSet<String>, ExitError> {
+    match read_current_file(env_path, WITH_DEFAULT_FILE) {
+        Ok(content) => Ok(String::from_utf8_lossy(&content).lines().map(str::to_owned).collect()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        Err(error) => {
+            let what = format!("Cannot read {}: {error}.", env_path.join(WITH_DEFAULT_FILE).display());
+            Err(ExitError::new(Cause::Volume, what))
+        }
+    }
 }
 
 impl Plan {

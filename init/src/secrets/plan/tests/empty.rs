@@ -97,7 +97,7 @@ fn empty_value_must_not_drop_a_word_of_a_script() {
         written(&[LINE, ALL_DEFINITIONS, ("POD_TEXT_0", "app words\nsh\n-c\n_"), ("POD_TEXT_1", &argument)], "").is_ok()
     };
 
-    for script in ["run --password $(A) --user b", "run $(A)$(A);"] {
+    for script in ["run --password $(A) --user b", "run $(A)$(A);", "run $(A)\\\n  --user b", "run $(A)#b"] {
         assert!(!with(script), "{script}");
     }
     for script in ["run \"$(A)\"", "run --password=$(A)", "export B=$(A); run", "B=$(A) run", "run $(A)/path"] {
