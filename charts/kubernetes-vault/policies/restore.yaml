@@ -23,7 +23,9 @@ mutations:
         !variables.watched ? [] :
         variables.emptied.map(e, JSONPatch{op: 'add', path: e.path + '/valueFrom/fileKeyRef', value: {
           'volumeName': dyn('vault-env'), 'path': dyn(e.checkNumber == -1 ? 'kubelet' : e.container + '.env'),
-          'key': dyn(e.checkNumber in [0, 2] ? 'VAULT_NO_EMPTY_VALUE' : e.key), 'optional': dyn(!(e.checkNumber in [-1, 1]))
+          'key': dyn(e.checkNumber in [0, 2] ? 'VAULT_NO_EMPTY_VALUE' : e.key),
+          'optional': dyn(e.checkNumber != 3 ? e.checkNumber in [0, 2] :
+            e.container in variables.guarded || e.key != e.name || e.container + '/' + e.name in variables.optionalTargets)
         }}) +
         object.spec.initContainers.transformList(i, c, variables.restartsInPlace && c.name == 'vault-keep',
           JSONPatch{op: 'add', path: '/spec/initContainers/' + string(i) + '/restartPolicyRules', value: [
@@ -39,6 +41,15 @@ variables:
     expression: |-
       ('\n' + variables.containers.filter(c, c.name == 'vault-init')[0].env.map(e, e.name == 'POD_OBJECTS', e.value).join(''))
         .split('\ncontainer ').transformMapEntry(i, text, {text.split('\n')[0]: text.split('\n').map(line, line.split(' '))})
+  # These containers have all three definitions of the check of the kubelet. In any other, a webhook may have removed the
+  # definitions that show the key of a variable. Our guess may then be wrong, so the kubelet must not skip it.
+  - name: guarded
+    expression: |-
+      variables.containers.map(c, size(c.?env.orValue([]).filter(e, e.name == 'VAULT_NEEDS_KUBELET_1_35')) > 1, c.name)
+  - name: optionalTargets
+    expression: |-
+      variables.containers.filter(c, c.name == 'vault-init')[0].env.map(e, e.name == 'SECRET_ENV', e.value).join('')
+        .findAll(r'(?m)^.*[ \t]optional').map(line, line.split('=')[0])
   # Each variable without a source has the index of its container, and its own.
   - name: positions
     expression: |-
@@ -52,6 +63,7 @@ variables:
     expression: |-
       variables.positions.map(at, [variables.containers[at[0]]].map(c, {
         'container': dyn(c.name),
+        'name': dyn(c.env[at[1]].name),
         'checkNumber': dyn(c.env[at[1]].name != 'VAULT_NEEDS_KUBELET_1_35' ? 3 :
           [c.env.transformList(j, e, e.name == 'VAULT_NEEDS_KUBELET_1_35', j)].map(all, size(all) == 1 ? -1 : all.indexOf(at[1]))[0]),
         'path': dyn((at[0] < size(object.spec.initContainers)

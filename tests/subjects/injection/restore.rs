@@ -18,7 +18,9 @@ const ROUNDS_MAX: usize = 200;
 pub(super) async fn repaired(bed: &Testbed) -> Result<()> {
     let release = &Release::shared(bed, "restore").await?;
 
-    let mut app = container("app", &[("A", "vault:secret/a#k"), ("URL", "a:${vault:secret/a#k encode=url}@db")]);
+    let variables =
+        [("A", "vault:secret/a#k"), ("URL", "a:${vault:secret/a#k encode=url}@db"), ("O", "vault:secret/a#o optional")];
+    let mut app = container("app", &variables);
     list(&mut app["env"])?.extend([from_secret("B", "db"), from_secret("C", "other"), from_secret("D", "cache")]);
 
     let spec = json!({"initContainers": [container("migrate", &[("A", "vault:secret/b#k")])], "containers": [app]});
@@ -43,9 +45,28 @@ pub(super) async fn repaired(bed: &Testbed) -> Result<()> {
     with_role["metadata"]["labels"] = json!({"pod.boostport.com/vault-role": "a", "velero.io/restore-name": "a"});
     ensure!(restore(&with_role).await?["spec"] == expected["spec"], "the pod with vault-role differs");
 
+    let merged = with_last_definitions(damaged.clone())?;
+    let mut restored = restore(&merged).await?;
+    let variables = list(&mut restored["spec"]["containers"][0]["env"])?;
+    for (name, is_optional) in [("A", false), ("B", false), ("O", true)] {
+        let variable = variables.iter().find(|variable| variable["name"] == name).context(name)?;
+        ensure!(variable["valueFrom"]["fileKeyRef"]["optional"] == is_optional, "{variable}");
+    }
+
     let result = leaves_other_pods_alone(bed, &release.namespace, damaged).await;
     bed.kubectl(&["delete", "mutatingadmissionpolicy,mutatingadmissionpolicybinding", "copies-a-list"]).await?;
     result
+}
+
+/// Kyverno keeps only the last definition of each variable.
+fn with_last_definitions(mut pod: Value) -> Result<Value> {
+    let variables = list(&mut pod["spec"]["containers"][0]["env"])?;
+    let mut names = BTreeSet::new();
+
+    variables.reverse();
+    variables.retain(|variable| names.insert(variable["name"].to_string()));
+    variables.reverse();
+    Ok(pod)
 }
 
 /// The other policy notes in our damaged pod whether it has run after ours.
