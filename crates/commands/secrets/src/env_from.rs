@@ -78,7 +78,8 @@ pub fn run(flags: &Flags, namespace: Option<&str>) -> u8 {
 /// Returns what has changed.
 fn update(file: &Path, wanted: &AllKeys, keys: &[String]) -> Result<String, Failure> {
     let updated = lint::with_all_keys(file, wanted, keys).map_err(|error| {
-        let is_about_keys = matches!(error, AllKeysError::Keys(_) | AllKeysError::Defined(..));
+        let is_about_keys =
+            matches!(error, AllKeysError::Keys(_) | AllKeysError::Defined(..) | AllKeysError::StillUsed(..));
         Failure { code: if is_about_keys { EXIT_FAILURE } else { EXIT_USAGE }, message: error.to_string() }
     })?;
 

@@ -1,6 +1,6 @@
 //! `env-from --filename`: gives the pod templates of a manifest one line of `vault-secret-env` for each key of a secret.
 //!
-//! Must never happen: a change of anything but these two annotations, or the loss of a line whose key still exists.
+//! Must never happen: a change of anything but these two annotations, or the loss of a line that the pod still needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -40,6 +40,11 @@ pub enum AllKeysError {
          --except KEY."
     )]
     Defined(String, Vec<String>),
+    #[error(
+        "{0} would lose the variables {1:?}, but its pod template has $(NAME) or another definition for each. Change \
+         those places, or delete these lines yourself."
+    )]
+    StillUsed(String, Vec<String>),
     #[error("an anchor shares the annotations with another place. Run this without --filename, and paste its output.")]
     Shared,
 }
@@ -136,6 +141,12 @@ fn updated(
         return Err(AllKeysError::Defined(object.full_name().to_string(), defined));
     }
 
+    let gone = own.gone.values().map(|target| target.rsplit('/').next().unwrap_or_default());
+    let used = Vec::from_iter(gone.filter(|name| !added.contains(name) && is_used(pod, name)).map(str::to_owned));
+    if !used.is_empty() {
+        return Err(AllKeysError::StillUsed(object.full_name().to_string(), used));
+    }
+
     let old = pod.option("secret-env").unwrap_or_default();
     let kept =
         (1..).zip(old.lines()).filter(|(number, _)| !own.gone.contains_key(number)).map(|(_, line)| line.to_owned());
@@ -152,6 +163,19 @@ fn updated(
     Ok((annotations.into(), if is_unchanged { "each key has its line".to_owned() } else { changes }))
 }
 
+/// Without its line, the container would get `$(NAME)` as text, or the value that the line has replaced.
+fn is_used(pod: &Pod<'_>, name: &str) -> bool {
+    let expansion = format!("$({name})");
+    let mut is_expanded = false;
+    pod.node.walk(&mut |_, node| {
+        is_expanded |= node.text().is_some_and(|text| text.contains(&expansion));
+        true
+    });
+
+    let mut variables = pod.containers().flat_map(|container| container.node.items_at(&["env"]));
+    is_expanded || variables.any(|variable| variable.text_at(&["name"]) == Some(name))
+}
+
 /// What a pod template already says about one secret.
 #[derive(Default)]
 struct Definitions<'a> {
@@ -161,7 +185,7 @@ struct Definitions<'a> {
     readers: BTreeMap<String, BTreeSet<String>>,
     /// A new line must not replace these variables.
     names: BTreeSet<&'a str>,
-    /// The lines whose key Vault no longer has, by their numbers.
+    /// The lines whose key Vault no longer has, or the user leaves out now, by their numbers.
     gone: BTreeMap<usize, String>,
     /// Each counts once for each container that gets it.
     references: usize,
@@ -191,7 +215,11 @@ impl<'a> Definitions<'a> {
         for line in &env.lines {
             let (prefix, name) = split(line.target);
             let reference = of_secret(&line.value);
-            if reference.as_ref().is_some_and(|one| !one.is_optional && !exists(&one.key, keys)) {
+            let is_left_out = !wanted.wants(name)
+                && pod.option("secret-env").is_some_and(|lines| {
+                    lines.lines().any(|text| text.trim().strip_prefix(prefix) == Some(&wanted.line(name)))
+                });
+            if is_left_out || reference.as_ref().is_some_and(|one| !one.is_optional && !exists(&one.key, keys)) {
                 own.gone.insert(line.number, line.target.to_owned());
                 continue;
             }

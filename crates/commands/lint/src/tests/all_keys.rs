@@ -20,9 +20,9 @@ spec:
           env: [{name: PORT, value: '80'}]
 ";
 
-/// Returns the new text and the report. The key `2FA` is left out with `--except`.
+/// Returns the new text and the report. The keys `2FA` and `BINARY` are left out with `--except`.
 fn updated(text: &str, keys: &[&str]) -> Result<(String, String), String> {
-    let except = Vec::from_iter(keys.iter().filter(|key| **key == "2FA").map(|key| (*key).to_owned()));
+    let except = Vec::from_iter(keys.iter().filter(|key| ["2FA", "BINARY"].contains(key)).map(|key| (*key).to_owned()));
     let wanted = AllKeys::new(references::parse("secret/web").unwrap().source, &except);
     let keys = Vec::from_iter(keys.iter().map(|key| (*key).to_owned()));
     let updated = with_all_keys(file(text).path(), &wanted, &keys).map_err(|error| error.to_string())?;
@@ -66,6 +66,23 @@ fn line_of_a_key_that_is_left_out_stays() {
     let (text, _) = updated(&with_line("TWO_FA=secret/web#2FA"), &["2FA", "A"]).unwrap();
 
     assert_eq!(lines(&text), "TWO_FA=secret/web#2FA\nA=secret/web#A\n");
+}
+
+#[test]
+fn except_removes_the_line_that_the_command_wrote() {
+    let (text, report) = updated(&with_line("BINARY=secret/web#BINARY"), &["A", "BINARY"]).unwrap();
+
+    assert_eq!(lines(&text), "A=secret/web#A\n");
+    assert_eq!(report, "Deployment web: added A; removed BINARY\n");
+}
+
+#[test]
+fn line_that_the_template_still_uses_is_not_removed() {
+    for user in ["args: ['--password=$(OLD)']", "env: [{name: OLD, value: changeme}]"] {
+        let error = updated(&with_line("OLD=secret/web#OLD").replace("env: []", user), &["NEW"]).unwrap_err();
+
+        assert!(error.contains(r#"would lose the variables ["OLD"]"#), "{error}");
+    }
 }
 
 #[test]
