@@ -230,6 +230,10 @@ impl Place {
         self.url.is_some_and(UrlPart::is_credential)
     }
 
+    pub fn encodes_dollar(&self) -> bool {
+        self.url.is_some_and(UrlPart::encodes_dollar)
+    }
+
     /// The encoding that the file's name and this place tell, if the reference names none.
     pub fn told_encoding(&self) -> Option<Encoding> {
         // `encode=json` would make a string of a number, or state that the string holds JSON.

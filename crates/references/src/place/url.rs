@@ -132,6 +132,11 @@ impl UrlPart {
         self.is_decoded && (self.is_user_info() || self.part == Part::Parameter)
     }
 
+    /// Whether a `$` always gets percent-encoding here. In a parameter it is valid, and stays.
+    pub(super) fn encodes_dollar(self) -> bool {
+        self.is_decoded && self.is_user_info() && !self.is_go_address
+    }
+
     pub(super) fn has_unknown_reader(self) -> bool {
         self.is_go_address && self.is_user_info()
     }

@@ -89,7 +89,7 @@ pub(super) fn check(
         let words = reference.without_encoding();
         let may_have_dollar = !matches!(reference.encoding, Some(Encoding::Url | Encoding::Base64 | Encoding::None));
 
-        if is_for_grafana && may_have_dollar && !place.is_url_credential() {
+        if is_for_grafana && may_have_dollar && !place.encodes_dollar() {
             findings.add(location(reference.line), message::read_by_grafana(&words));
         } else if let Some(risk) = place.risk() {
             let remedy = place.remedy(&risk, &words);

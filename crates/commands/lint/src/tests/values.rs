@@ -77,6 +77,8 @@ fn provisioning_of_grafana_fails() {
     let output = with("${vault:secret/a#k}");
     assert!(output.code == 1 && output.out.contains("NAME=secret/a#k"), "{}", *output.out);
     assert_eq!(with("${vault:secret/a#k encode=none}").code, 0);
+    assert_eq!(with("https://app:${vault:secret/a#k}@hooks.example").code, 0);
+    assert_eq!(with("https://hooks.example/?token=${vault:secret/a#k}").code, 1);
 }
 
 #[test]
