@@ -44,10 +44,9 @@ impl Pod {
                 latest = latest.max(in_vault);
             }
 
-            // Vault gives no time for a deletion. A value just after the pod's version differs from each earlier one.
-            let is_deleted = origin.kind == Kind::Versioned && matches!(answer.content, Content::Gone(_));
-            if is_deleted && is_optional && !is_other_vault {
-                is_behind = true;
+            // Vault gives no time for a deletion. So each missing secret adds to the value, also one that the pod knows of.
+            if matches!(answer.content, Content::Gone(_)) && is_optional && !is_other_vault {
+                is_behind |= origin.kind == Kind::Versioned;
                 deletions += 1;
             }
         }

@@ -42,3 +42,19 @@ fn watcher_tells_the_sidecar_of_both() {
         assert_eq!(value.is_some(), is_wanted, "{secret}");
     }
 }
+
+#[test]
+fn second_deletion_gets_another_value() {
+    let mut pod = refreshable();
+    for container in pod["spec"]["initContainers"].as_array_mut().unwrap() {
+        container["env"][0]["value"] = json!("app/A=secret/a#k optional\napp/B=secret/b#k optional\napp/C=secret/db#k");
+    }
+    let value = |a: Value, b: Content| {
+        let mut all = answers("secret/db", present(9, 9, "k"));
+        all.by_source.extend(answers("secret/a", gone()).by_source.into_iter().chain(answers("secret/b", b).by_source));
+        let secrets = [with(a, "source", json!("secret/a")), with(kv(2), "source", json!("secret/b")), kv(9)];
+        refresh(&pod, &secrets, &all).unwrap()
+    };
+
+    assert_ne!(value(kv(1), present(2, 2, "k")), value(absent(), gone()));
+}
