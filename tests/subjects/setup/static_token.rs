@@ -66,6 +66,7 @@ pub(super) async fn keeps_what_exists(other: &Testbed) -> Result<()> {
     .await?;
     site.says("k apply own.yaml", "Nothing to do.").await?;
     site.run("KUBECONFIG=$OTHER k trust own.yaml --rebuilt --context testbed").await?;
+    site.says("KUBECONFIG=$OTHER kubectl get validatingadmissionpolicies", "kubernetes-vault-guard").await?;
     site.refuses("k apply own.yaml", "this is not the cluster").await?;
 
     let moved = "sed 's/^  id: .*/  id: auth_approle_0/' approle.yaml > moved.yaml";

@@ -37,7 +37,7 @@ pub(crate) async fn run(flags: &Trust, report: &mut Report) -> Result<()> {
     }
 
     if !file.has_jwt_mount() {
-        return write_cluster_uid(&draft, &file, &mut session).await;
+        return write_cluster_uid(&draft, &file, flags.rebuilt, &mut session).await;
     }
 
     let plan = session.decide(|seen| {
@@ -139,11 +139,19 @@ fn published_keys(seen: &Observed, may_rotate: bool) -> Result<Vec<String>> {
 }
 
 /// Without a JWT mount, only the file knows the cluster.
-async fn write_cluster_uid(draft: &Draft, file: &File, session: &mut Session<'_>) -> Result<()> {
+async fn write_cluster_uid(draft: &Draft, file: &File, is_rebuilt: bool, session: &mut Session<'_>) -> Result<()> {
     let mut installation = file.installation.clone();
     installation.cluster = session.decide(proofs::cluster_uid).await?;
 
-    let mut plan = Plan::default();
+    let plan = session.decide(|seen| {
+        let mut plan = Plan::default();
+        if is_rebuilt {
+            guard::add(file, seen, KEYS, &mut plan);
+        }
+        Ok(plan)
+    });
+    let mut plan = plan.await?;
+
     let text = write::with_installation(draft, &installation, &file.path)?;
     if installation != file.installation {
         plan.add(KEYS, format!("write the new cluster's UID into {}", file.path), Action::WriteFile);
@@ -151,7 +159,7 @@ async fn write_cluster_uid(draft: &Draft, file: &File, session: &mut Session<'_>
 
     if session.propose(&plan).await? && !plan.stages.is_empty() {
         write::save(&file.path, &text)?;
-        session.report.count_all_as_done();
+        session.apply(&plan).await?;
     }
     Ok(())
 }
