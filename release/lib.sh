@@ -96,13 +96,16 @@ nix_build() {
     run_nix build --print-build-logs --no-link "$1" >&2 && run_nix eval --raw "$1"
 }
 
-# pack_chart MANIFESTS FILE: Helm accepts this archive, so a release does not need Helm. It is reproducible.
-pack_chart() {
-    local chart
-    chart=$(mktemp -d)
-    release/chart "$1" "$chart" || { rm -rf "$chart" && exit 1; }
-    reproducible_tar -C "$chart" -czf "$2" kubernetes-vault
-    rm -rf "$chart"
+# pack_charts MANIFESTS DIRECTORY VERSION: Helm accepts these archives, so a release does not need Helm. They are
+# reproducible.
+pack_charts() {
+    local charts name
+    charts=$(mktemp -d)
+    release/chart "$1" "$charts" || { rm -rf "$charts" && exit 1; }
+    for name in kubernetes-vault kubernetes-vault-secrets; do
+        reproducible_tar -C "$charts" -czf "$2/$name-$3.tgz" "$name"
+    done
+    rm -rf "$charts"
 }
 
 reproducible_tar() {

@@ -5,6 +5,8 @@
 //! | none | never |
 //! | `--variables` | always |
 //! | `--follow-controller` | once it is known that the controller cannot restart the pod |
+//!
+//! With `--written`, it is the probe of the container `write-secrets`.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +18,8 @@ use wire::report::Restartable;
 use crate::exit::Cause;
 use crate::files::state_files::TERMINATING;
 use crate::files::token_file;
-use crate::{config, keep, log, variables};
+use crate::secrets::plan;
+use crate::{config, keep, log, variables, writer};
 
 const ADD_ON_CHANGE: &str = "Restart the pod, and add the annotation pod.boostport.com/vault-on-change.";
 
@@ -30,6 +33,7 @@ pub(crate) fn ready(options: &[String]) -> ExitCode {
     }
 
     let problem = match token_file::read(&directory) {
+        _ if has(options, "--written") => writer::problem(&plan::files_path(&variables::get)),
         Ok(_) => keep::secret_problem(&directory, variable_remedy(options, &directory)),
         Err(e) => {
             Some(format!("Cannot use {}: {e}. The log of `keep` says why.", directory.join(token_file::NAME).display()))

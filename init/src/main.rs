@@ -19,6 +19,7 @@ mod secrets;
 mod variables;
 mod vault;
 mod warnings;
+mod writer;
 
 use std::alloc::System;
 use std::process::ExitCode;
@@ -56,9 +57,10 @@ Usage: kubernetes-vault-init [COMMAND]
 Without a command, it logs in to Vault, writes the pod's secrets or its token, and exits.
 
 Commands:
-  keep     Run as a sidecar that renews the token and updates the secrets
-  ready    Exit with 0 if the token and the secrets are valid. This is for a probe
-  version  Print the version
+  keep           Run as a sidecar that renews the token and updates the secrets
+  write-secrets  Copy the sidecar's files into Kubernetes Secrets. The chart kubernetes-vault-secrets runs this
+  ready          Exit with 0 if the token and the secrets are valid. This is for a probe
+  version        Print the version
 
 The label pod.boostport.com/vault-approle or vault-role adds these containers to a pod.
 docs/init-container.md lists the variables and the exit codes.";
@@ -85,7 +87,12 @@ fn main() -> ExitCode {
     let least = Rlimit { current: Some(1), maximum: Some(1) };
     let _ = setrlimit(Resource::Core, least);
 
-    match start(if command.as_deref() == Some("keep") { Command::Keep } else { Command::Init }) {
+    let result = match command.as_deref() {
+        Some("keep") => start(Command::Keep),
+        Some("write-secrets") => write_secrets(),
+        _ => start(Command::Init),
+    };
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             failure.report();
@@ -126,8 +133,7 @@ fn run(config: Config, plan: Option<Plan>, backup: Option<Backup>, started: Inst
     let context = Arc::new(Context::open(config, plan)?);
     let login = Login::new(Arc::clone(&context));
     runtime()?.block_on(async {
-        let sigterm = signal(SignalKind::terminate())
-            .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))?;
+        let sigterm = sigterm()?;
         if context.config.command == Command::Keep {
             return keep_token(context, login, sigterm).await;
         }
@@ -147,6 +153,15 @@ fn run(config: Config, plan: Option<Plan>, backup: Option<Backup>, started: Inst
         }
         Ok(())
     })
+}
+
+fn write_secrets() -> Result<(), ExitError> {
+    runtime()?.block_on(async { writer::run(&plan::files_path(&variables::get), sigterm()?).await })
+}
+
+fn sigterm() -> Result<Signal, ExitError> {
+    signal(SignalKind::terminate())
+        .map_err(|e| ExitError::new(Cause::Internal, format!("Cannot listen for signals: {e}.")))
 }
 
 fn runtime() -> Result<Runtime, ExitError> {

@@ -45,6 +45,25 @@ set_up_vault() {
         bound_service_account_namespaces=default policies=internal-app ttl=24h "$@"
 }
 
+start_operator() {
+    quietly kubectl apply --server-side -f "$PEERS/vault-secrets-operator-crds.yaml"
+    quietly kubectl wait --for=condition=Established -f "$PEERS/vault-secrets-operator-crds.yaml"
+    quietly kubectl create secret generic vault-ca --from-file=ca.crt="$VAULT_CACERT"
+    env -u VAULT_TOKEN OPERATOR_NAMESPACE=default "$PEERS/vault-secrets-operator" -leader-elect=false \
+        -metrics-bind-address=127.0.0.1:9180 -health-probe-bind-address=127.0.0.1:9181 >"$WORK/operator.log" 2>&1 &
+    # shellcheck disable=SC2034 # synced-secrets ends it.
+    operator_pid=$!
+}
+
+# install_without_controller [OPTION...]
+# shellcheck disable=SC2120 # Only synced-secrets passes one.
+install_without_controller() {
+    quietly helm install kubernetes-vault "$CHART" -n kubernetes-vault --create-namespace \
+        --values "$CHART/values/no-controller.yaml" --set serviceAccountLogin.method=kubernetes \
+        --set vault.addr="$VAULT_ADDR" --set-file vault.caCert="$VAULT_CACERT" "$@"
+    await vault-init kubectl run try --image=busybox --labels=pod.boostport.com/vault-role=a --dry-run=server -o yaml
+}
+
 # The addresses that a Service would have.
 ready_pods() {
     kubectl get pods -l "app=$1" -o json |

@@ -29,7 +29,7 @@ start_times() {
 
 # Proportional, so that the pages which 100 copies of a program share count once.
 memory_mib() {
-    pgrep --full "$1" | sed 's|.*|/proc/&/smaps_rollup|' | xargs cat | awk '$1 == "Pss:" { sum += $2 } END { printf "%d", sum / 1024 }'
+    pgrep --full "$1" | sed 's|.*|/proc/&/smaps_rollup|' | xargs cat | awk '$1 == "Pss:" { sum += $2 } END { printf "%.1f", sum / 1024 }'
 }
 
 scale() {

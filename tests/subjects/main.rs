@@ -19,6 +19,7 @@ mod service_account;
 mod setup;
 mod teams;
 mod watcher;
+mod writer;
 
 use std::process::ExitCode;
 
@@ -47,6 +48,7 @@ fn main() -> ExitCode {
         rotation::ALL,
         secrets::ALL,
         watcher::ALL,
+        writer::ALL,
         controller::vault_faults::ALL,
         guides::manual::ALL,
         guides::printed_manifests::ALL,

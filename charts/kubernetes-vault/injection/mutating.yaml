@@ -93,8 +93,13 @@ variables:
     expression: object.spec.?initContainers.orValue([])
   - name: ownContainers
     expression: variables.ownInitContainers + object.spec.containers
+  # The pod of the chart kubernetes-vault-secrets.
+  - name: writesSecrets
+    expression: |-
+      variables.keep && object.spec.containers.exists(c, c.?args.orValue([]) == ['write-secrets'] &&
+        c.?env.orValue([]).exists(e, e.?name.orValue('') == 'SECRETS_TO_WRITE'))
   - name: hasFiles
-    expression: variables.options[?'secret-files'].orValue('').matches(r'(?m)^\s*[^\s#]')
+    expression: variables.writesSecrets || variables.options[?'secret-files'].orValue('').matches(r'(?m)^\s*[^\s#]')
   # The kubelet stops refreshing the token of a deleted pod, with a fifth of its lifetime left, and `keep` may still
   # use it then. Kubernetes allows no less than 600 s.
   - name: identitySeconds

@@ -17,7 +17,7 @@ use references::encode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use verdicts::{Pod, PodObject};
+use verdicts::{Name, Pod, PodObject, WRITER_LABEL};
 use zeroize::Zeroizing;
 
 pub use self::events::{PodEvent, WatchError};
@@ -44,6 +44,8 @@ pub const NOT_FINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 pub struct Cluster {
     client: RefCell<Client>,
+    /// This is `namespaces/NAME/`, or empty for all.
+    scope: String,
     /// This is the path of the list, with its field selector.
     list: String,
     labels: String,
@@ -67,25 +69,48 @@ impl Cluster {
         };
 
         let list = format!("/api/v1/{scope}pods?fieldSelector={}", encode(NOT_FINISHED));
-        Ok(Self { client: client.clone().into(), list, labels: encode(labels.unwrap_or_default()).to_string() })
+        Ok(Self { client: client.clone().into(), scope, list, labels: encode(labels.unwrap_or_default()).to_string() })
+    }
+
+    /// Returns the pods that write Kubernetes Secrets, whatever the selector of this cluster is.
+    pub async fn writers(&self) -> Result<Vec<Pod>, Error> {
+        Ok(self.list_pods(&encode(WRITER_LABEL).to_string(), Pod::of).await?.0)
+    }
+
+    /// Returns their Deployments, including those without a pod.
+    pub async fn writer_deployments(&self) -> Result<Vec<Name>, Error> {
+        let mut names = Vec::new();
+        let path = format!("/apis/apps/v1/{}deployments?labelSelector={}", self.scope, encode(WRITER_LABEL));
+        let add = |object: Value| {
+            let [namespace, name] =
+                ["namespace", "name"].map(|field| object["metadata"][field].as_str().map_or_default(str::to_owned));
+            names.push(Name { namespace, kind: "Deployment".to_owned(), name });
+            Ok(())
+        };
+
+        self.visit_pages(&path, add).await.map_err(|why| Error::List("deployments", why))?;
+        Ok(names)
     }
 
     pub fn replace_client(&self, client: &Client) {
         self.client.replace(client.clone());
     }
 
-    /// Returns the pods that have to do with us. A pod that is being deleted still has its secrets, so it counts.
-    pub async fn pods(&self) -> Result<Vec<Pod>, Error> {
-        Ok(self.pods_and_version(Pod::of).await?.0)
-    }
-
-    /// A watch starts at that resource version.
+    /// A pod that is being deleted still has its secrets, so it counts. A watch starts at that resource version.
     pub async fn pods_and_version(
         &self,
+        parse: impl FnMut(&PodObject) -> Option<Pod>,
+    ) -> Result<(Vec<Pod>, String), Error> {
+        self.list_pods(&self.labels, parse).await
+    }
+
+    async fn list_pods(
+        &self,
+        labels: &str,
         mut parse: impl FnMut(&PodObject) -> Option<Pod>,
     ) -> Result<(Vec<Pod>, String), Error> {
         let mut pods = Vec::new();
-        let path = format!("{}&labelSelector={}", self.list, self.labels);
+        let path = format!("{}&labelSelector={labels}", self.list);
         let add = |object: PodObject| {
             pods.extend(parse(&object));
             Ok(())

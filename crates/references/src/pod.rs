@@ -16,6 +16,9 @@ pub const CA_BUNDLES: [&str; 2] = ["configmap/kube-root-ca.crt", "configmap/open
 /// These variables tell our containers which secrets to read.
 pub const SECRET_VARIABLES: [&str; 3] = ["SECRET_ENV", "SECRET_FILES", "SECRET_RESOLVE"];
 
+/// The container that writes Kubernetes Secrets has this variable. It is a JSON object, with their names as its keys.
+pub const SECRETS_TO_WRITE: &str = "SECRETS_TO_WRITE";
+
 pub struct PodView<'a> {
     pub annotations: &'a BTreeMap<String, String>,
     pub init_containers: Vec<ContainerView<'a>>,

@@ -34,8 +34,27 @@ pub struct Summary {
     /// This stands for [`Origin::read_seconds`] of all sources.
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_seconds: Option<i64>,
+    /// Only a pod that writes Kubernetes Secrets has these.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub written: Vec<Written>,
     #[serde(flatten, skip_serializing, deserialize_with = "has_other_field")]
     pub has_unknown_field: bool,
+}
+
+/// A Kubernetes Secret, compared with the pod's files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Written {
+    pub name: String,
+    /// These are indexes into [`Summary::sources`]. There are none if one of its references is invalid.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub sources: Vec<usize>,
+    /// The Secret has the values of the files, and has had them since this time on the API server's clock.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub current_since_seconds: Option<i64>,
+    /// Without this and without that time, the write is still to come.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failure: Option<String>,
 }
 
 /// One source, as the pod's volumes have it.

@@ -9,6 +9,7 @@
 //! | `selection.rs`, `times.rs` | the path and the time that the user has named |
 //! | `judge/`, `release.rs` | the verdicts for one pod, and for manifests |
 //! | `containers.rs` | which value each container has got, after a change |
+//! | `written.rs` | the Kubernetes Secrets that a pod writes, and the pods that read them |
 //! | `verdict.rs`, `workloads.rs` | states and remedies, and the rows that group them |
 //! | `status.rs`, `refresh.rs` | for the watcher: one state for each pod, and whether its sidecar must refresh |
 //!
@@ -33,6 +34,7 @@ mod verdict;
 mod volume;
 mod warnings;
 mod workloads;
+mod written;
 
 pub use self::object::PodObject;
 pub use self::pod::Pod;
@@ -43,3 +45,4 @@ pub use self::times::{CLOCK_ERROR_SECONDS, Times};
 pub use self::vault::{Answer, Answers, Content};
 pub use self::verdict::{Advice, State, Verdict};
 pub use self::workloads::{Name, Row, Rows, SecretRow};
+pub use self::written::{Reader, WRITER_LABEL, WrittenSecrets};

@@ -26,6 +26,7 @@ pub(crate) struct Metadata {
     pub(crate) name: String,
     pub(crate) uid: String,
     pub(crate) resource_version: String,
+    pub(crate) creation_timestamp: Option<String>,
     pub(crate) deletion_timestamp: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
@@ -160,24 +161,36 @@ impl PodObject {
 
     /// A pod without an owner is its own workload.
     pub fn workload(&self) -> Name {
-        let own =
-            || Name { namespace: self.namespace().to_owned(), kind: "Pod".to_owned(), name: self.name().to_owned() };
-
-        crate::pod::workload(self).unwrap_or_else(own)
+        crate::pod::workload(self).unwrap_or_else(|| self.own_name())
     }
 
-    /// Whether the pod reads a Secret or ConfigMap in which no init container of ours has looked for references.
-    pub fn reads_unchecked_object(&self) -> bool {
-        let is_from_object = |variable: &Variable| {
-            variable
-                .value_from
-                .as_ref()
-                .is_some_and(|from| from.secret_key_ref.is_some() || from.config_map_key_ref.is_some())
-        };
-        let has_variable = self.containers().any(|one| !one.env_from.is_empty() || one.env.iter().any(is_from_object));
-        let reads_object = has_variable || self.spec.volumes.iter().any(Volume::has_object);
+    pub(crate) fn own_name(&self) -> Name {
+        Name { namespace: self.namespace().to_owned(), kind: "Pod".to_owned(), name: self.name().to_owned() }
+    }
 
-        reads_object && !self.has_label() && !self.view().allows_references_as_text() && !self.is_only_for_bank_vaults()
+    /// Returns the Secrets and ConfigMaps of the pod, as `secret/NAME` and `configmap/NAME`.
+    pub(crate) fn read_objects(&self) -> BTreeSet<String> {
+        let name = |kind, field: Option<&serde_json::Value>| Some(format!("{kind}/{}", field?["name"].as_str()?));
+        let mut names = BTreeSet::from_iter(self.spec.volumes.iter().flat_map(Volume::objects));
+
+        for container in self.containers() {
+            let keys = container.env.iter().filter_map(|variable| variable.value_from.as_ref());
+            let keys = keys.map(|from| (from.secret_key_ref.as_ref(), from.config_map_key_ref.as_ref()));
+            let whole = container.env_from.iter().map(|from| (from.get("secretRef"), from.get("configMapRef")));
+
+            names.extend(
+                keys.chain(whole).filter_map(|(secret, map)| name("secret", secret).or(name("configmap", map))),
+            );
+        }
+
+        names
+    }
+
+    /// Returns the Secrets and ConfigMaps of the pod in which no init container of ours has looked for references.
+    pub fn unchecked_objects(&self) -> BTreeSet<String> {
+        let is_exempt = self.has_label() || self.view().allows_references_as_text() || self.is_only_for_bank_vaults();
+
+        if is_exempt { BTreeSet::new() } else { self.read_objects() }
     }
 
     /// bank-vaults has the same form of references, and resolves them when a container starts.

@@ -18,6 +18,7 @@ use crate::variables::Variables;
 use crate::verdict::{Advice, State, Verdict};
 use crate::warnings;
 use crate::workloads::Name;
+use crate::written::Writer;
 
 /// `KubernetesVaultSecretOutdated` waits for this time.
 const LONG_REFRESH_INTERVAL_SECONDS: i64 = 1_800;
@@ -61,6 +62,7 @@ pub struct Pod {
     pub(crate) evidence: Evidence,
     pub(crate) sidecar: Option<String>,
     pub(crate) containers: Containers,
+    pub(crate) writer: Option<Writer>,
     pub(crate) refresh: Option<u32>,
     /// The init container's own VAULT_ADDR and VAULT_NAMESPACE are only compared, and never used.
     pub(crate) vault_address: Option<String>,
@@ -105,7 +107,8 @@ impl Pod {
 
         let mut evidence = evidence(object, &status, summary.as_ref(), sidecar_status);
         // A sidecar without secrets publishes nothing.
-        let has_empty_summary = summary == Some(Ok(Summary::default()));
+        let writer = Writer::of(object);
+        let has_empty_summary = summary == Some(Ok(Summary::default())) && writer.is_none();
         if matches!(evidence, Evidence::InLog) && has_empty_summary && !hand_written.sidecar_may_have_own_references {
             evidence = Evidence::AtStart;
         }
@@ -117,11 +120,10 @@ impl Pod {
             shows_no_secret && (needs_summary && summary.is_none() || hand_written.sidecar_may_have_own_references);
 
         let metadata = &object.metadata;
-        let name = Name { namespace: metadata.namespace.clone(), kind: "Pod".to_owned(), name: metadata.name.clone() };
 
         Some(Self {
             workload: object.workload(),
-            name,
+            name: object.own_name(),
             uid: metadata.uid.clone(),
             resource_version: metadata.resource_version.clone(),
             node: object.spec.node_name.clone(),
@@ -146,6 +148,7 @@ impl Pod {
             evidence,
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
             containers: Containers::of(object, &view, &status, sidecar),
+            writer,
             refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
             vault_address: setting(&view, "VAULT_ADDR"),
             vault_namespace: setting(&view, "VAULT_NAMESPACE"),

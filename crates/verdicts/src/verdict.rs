@@ -126,6 +126,10 @@ pub enum Advice {
     DescribePod,
     InitLog,
     SidecarLog,
+    WriterLog,
+    StartWriter,
+    AwaitWriter,
+    WriterFirst,
     AwaitRenewal,
     Starting,
     NoSummary,
@@ -203,6 +207,14 @@ impl Advice {
             Self::DescribePod => "kubectl describe pod has the cause.",
             Self::InitLog => "kubectl describe pod and the log of vault-init have the cause and the remedy.",
             Self::SidecarLog => "The log of vault-keep has the cause and the remedy.",
+            Self::WriterLog => {
+                "kubectl describe pod has the cause and the remedy. Until then, the Secret keeps its last values."
+            }
+            Self::StartWriter => {
+                "Scale it to one replica. If it has one, kubectl describe replicaset says why there is no pod."
+            }
+            Self::AwaitWriter => "Try again in a few seconds.",
+            Self::WriterFirst => "Follow the advice for the pod that writes this Secret. Then restart these pods.",
             Self::AwaitRenewal => {
                 "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."
             }

@@ -26,6 +26,8 @@ struct Objects {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Named {
+    /// A volume of its own has the other name for this field.
+    #[serde(alias = "secretName")]
     name: String,
 }
 
@@ -65,11 +67,14 @@ pub(crate) struct Field {
 }
 
 impl Volume {
-    pub(crate) fn has_object(&self) -> bool {
-        let is_users_own = |map: &Named| !CA_BUNDLES.contains(&format!("configmap/{}", map.name).as_str());
-        let mut all = self.projected.sources.iter().flatten().map(|source| &source.objects).chain([&self.objects]);
+    /// Returns the user's own, as `secret/NAME` and `configmap/NAME`.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = String> {
+        let all = self.projected.sources.iter().flatten().map(|source| &source.objects).chain([&self.objects]);
+        let names = all.flat_map(|objects| [("secret", &objects.secret), ("configmap", &objects.config_map)]);
 
-        all.any(|objects| objects.secret.is_some() || objects.config_map.as_ref().is_some_and(is_users_own))
+        names
+            .filter_map(|(kind, object)| Some(format!("{kind}/{}", object.as_ref()?.name)))
+            .filter(|name| !CA_BUNDLES.contains(&name.as_str()))
     }
 
     pub(crate) fn has_refresh(&self) -> bool {

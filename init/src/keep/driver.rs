@@ -17,6 +17,7 @@ use super::on_change::driver::ChangeDriver;
 use super::report::sender::ReportSender;
 use super::report::summary_log::SummaryLog;
 use super::report::warnings::ValueWarnings;
+use super::report::written_secrets::WrittenSecrets;
 use super::secrets::container_starts::ContainerStarts;
 use super::secrets::driver::{Finished, SecretDriver, VersionChange};
 use super::secrets::edits::Edits;
@@ -55,6 +56,7 @@ struct Driver {
     reports: ReportSender,
     warnings: ValueWarnings,
     summary_log: SummaryLog,
+    written_secrets: WrittenSecrets,
     role: Arc<Role>,
     requests: JoinSet<Result<Event, ExitError>>,
     stop: watch::Sender<bool>,
@@ -111,6 +113,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
         reports: ReportSender::new(Arc::clone(&context), seed),
         warnings: ValueWarnings::default(),
         summary_log: SummaryLog::default(),
+        written_secrets: WrittenSecrets::default(),
         refresh: Refresh::new(&context),
         repeats: Repeats::default(),
         container_starts: ContainerStarts::default(),
@@ -168,6 +171,10 @@ impl Driver {
                 self.repeats.on_refresh(now.boot);
                 self.summary_log.on_refresh(now.boot);
                 return Ok(Event::Refresh);
+            }
+
+            if self.secrets.as_ref().is_some_and(|secrets| self.written_secrets.step(secrets.volumes())) {
+                return Ok(Event::Tick);
             }
 
             if let Some(source) = self.repeats.take(now.boot) {
@@ -291,6 +298,7 @@ impl Driver {
         let summary = Summary {
             awaits_reaction: self.changes.application.is_outdated() || may_need_reaction,
             refresh: self.refresh.started_for.filter(|_| has_checked),
+            written: self.written_secrets.describe(secrets.volumes()),
             ..Summary::default()
         };
         self.summary_log.step(&summary, secrets, &self.machine, now);

@@ -1,4 +1,4 @@
-//! An HTTP/1.1 client for Vault: one connection, with or without TLS, directly or through a proxy.
+//! An HTTP/1.1 client for Vault and the API server: one connection, with or without TLS, directly or through a proxy.
 //!
 //! It uses `hyper` directly. `reqwest` would make the image much larger, and its errors do not say whether a request
 //! may have reached Vault.
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crypto::OneKeyShare;
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
@@ -100,6 +100,16 @@ pub(crate) enum Error {
     Timeout { sent: bool },
     /// The deadline passed while the host name was being resolved.
     ResolveTimeout(Problem),
+}
+
+impl Error {
+    pub(crate) fn cause(self) -> String {
+        match self {
+            Self::Connect(why) | Self::Handshake(why) | Self::Certificate(why) | Self::ResolveTimeout(why) => why.text,
+            Self::Lost(why) => why,
+            Self::Timeout { .. } | Self::TooLarge(_) => "no complete answer in time".to_owned(),
+        }
+    }
 }
 
 pub(crate) struct Reply {
@@ -195,6 +205,17 @@ impl Client {
             Err(_) => FAILED.add(connection.address),
         }
         reply
+    }
+
+    /// For a response that is a stream. It returns at the first data, at the end of the stream, and after an error.
+    pub(crate) async fn wait_for_data(mut self, parts: RequestParts<'_>, deadline: Instant) {
+        let first_data = async {
+            let mut connection = self.connected(deadline).await.ok()?;
+            let response = connection.sender.send_request(self.request(parts).ok()?).await.ok()?;
+            response.into_body().frame().await
+        };
+
+        let _ = timeout_at(deadline, first_data).await;
     }
 
     async fn exchange(

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::endpoint::Endpoint;
-use super::http_client::{Client, Error, RequestParts};
+use super::http_client::{Client, RequestParts};
 
 /// A URL on the pod's loopback interface.
 #[derive(Clone)]
@@ -48,11 +48,7 @@ impl ReloadUrl {
         match Client::new(self.endpoint.clone(), None, None, None).send(request, deadline).await {
             Ok(reply) if reply.status.is_success() => Ok(()),
             Ok(reply) => Err(format!("it answers {}", reply.status)),
-            Err(Error::Connect(why) | Error::Handshake(why) | Error::Certificate(why) | Error::ResolveTimeout(why)) => {
-                Err(why.text)
-            }
-            Err(Error::Lost(why)) => Err(why),
-            Err(Error::Timeout { .. } | Error::TooLarge(_)) => Err("no complete answer in time".to_owned()),
+            Err(error) => Err(error.cause()),
         }
     }
 }

@@ -81,6 +81,14 @@ impl<'a> Delivery<'a> {
         let plan = &self.volumes.plan;
         check_uses(plan, &self.login)?;
 
+        // The sidecar reads each source by itself, so that one bad reference does not stop the other Secrets.
+        if plan.writes_secrets {
+            self.volumes.clear()?;
+            self.volumes.change_errors(|errors| errors.mark_all_as_unread(plan))?;
+            token_file::write_uses(&self.context.directory, &self.login, 0)?;
+            return Ok(Vec::new());
+        }
+
         let (answers, failures) = tokio::select! {
             answers = self.reader.read_all() => answers?,
             _ = sigterm.recv() => return Err(ExitError::new(Cause::Terminated, "Terminated while reading the secrets.")),

@@ -185,7 +185,8 @@ impl History {
     pub(crate) fn describe(&self, plan: &Plan, source: usize) -> Secret {
         Secret {
             is_held_back: self.is_held_back,
-            changes: self.changes(),
+            // No application reads the files of a pod that writes Secrets.
+            changes: if plan.writes_secrets { Vec::new() } else { self.changes() },
             ..describe(plan, source, self.origin.clone())
         }
     }

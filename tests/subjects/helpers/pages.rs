@@ -63,11 +63,15 @@ pub(crate) fn replaced(commands: Vec<String>, text: &str, by: &str) -> Result<Ve
 
 /// Deletes a key in `values.yaml`, where a page tells its reader to. `parent` is a JSON pointer.
 pub(crate) async fn delete_value(shell: &Shell, parent: &str, key: &str) -> Result<()> {
-    let mut values: Value = serde_yaml::from_str(&shell.one("cat values.yaml").await?)?;
-    let deleted = values.pointer_mut(parent).and_then(|parent| parent.as_object_mut()?.remove(key));
-    ensure!(deleted.is_some(), "values.yaml has no {parent}/{key}");
+    delete_value_in(shell, "values.yaml", parent, key).await
+}
 
-    shell.one(&format!("cat > values.yaml <<'EOF'\n{}EOF", serde_yaml::to_string(&values)?)).await.map(drop)
+pub(crate) async fn delete_value_in(shell: &Shell, file: &str, parent: &str, key: &str) -> Result<()> {
+    let mut values: Value = serde_yaml::from_str(&shell.one(&format!("cat {file}")).await?)?;
+    let deleted = values.pointer_mut(parent).and_then(|parent| parent.as_object_mut()?.remove(key));
+    ensure!(deleted.is_some(), "{file} has no {parent}/{key}");
+
+    shell.one(&format!("cat > {file} <<'EOF'\n{}EOF", serde_yaml::to_string(&values)?)).await.map(drop)
 }
 
 /// Checks that `printed` contains the output that the page shows after this marker.

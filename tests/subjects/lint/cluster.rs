@@ -44,8 +44,11 @@ async fn check(shell: &Shell) -> Result<()> {
         ["in-argument", "error", "unresolved-field"],
         ["needs-values", "advice", "no-pod"],
         ["needs-values", "unchecked", "no-encoding"],
+        ["pull", "error", "other-reader"],
+        ["tls", "advice", "unread-object"],
         ["warned", "error", "reported"],
         ["with-invalid-option", "error", "refused-pod"],
+        ["with-tls", "error", "other-reader"],
     ]);
     ensure!(json!(findings) == expected, "{}", json!(findings));
 

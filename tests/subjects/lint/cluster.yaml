@@ -98,3 +98,22 @@ spec:
   terminationGracePeriodSeconds: 0
   containers:
     - {name: app, image: busybox, command: [sleep, "3600"], envFrom: [{secretRef: {name: absent, optional: true}}]}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: pull, namespace: before-upgrade}
+type: kubernetes.io/dockerconfigjson
+stringData: {.dockerconfigjson: '{"auths": {"a": {"password": "${vault:secret/a#k}"}}}'}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: tls, namespace: before-upgrade}
+type: kubernetes.io/tls
+stringData: {tls.crt: a, tls.key: "vault:secret/a#k"}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: with-tls, namespace: before-upgrade}
+spec:
+  tls: [{secretName: tls}]
+  defaultBackend: {service: {name: web, port: {number: 80}}}

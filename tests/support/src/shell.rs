@@ -67,8 +67,8 @@ impl Shell {
         std::fs::create_dir_all(&images)?;
         symlink(root.join("deploy"), images.join("deploy"))?;
 
-        let chart = root.join("charts/kubernetes-vault");
-        let copied = std::process::Command::new("cp").arg("-r").arg(chart).arg(&images).status()?;
+        let charts = root.join("charts/.");
+        let copied = std::process::Command::new("cp").arg("-r").arg(charts).arg(&images).status()?;
         ensure!(copied.success(), "cp: {copied}");
         // `release/chart` adds this example to the chart that users get.
         let sample = root.join("deploy/sample-app/token/deployment.yaml");

@@ -163,6 +163,7 @@
         ['CIPHERTEXT_VARIABLE', string(variables.ciphertexts[?0].orValue('')).replace('$', '$$')],
         ['IN_STATEFUL_SET', 'statefulset.kubernetes.io/pod-name' in object.metadata.labels ? 'true' : ''],
         ['SETTINGS_FROM_LABEL', variables.hasSecrets ? 'true' : ''],
+        ['WRITES_SECRETS', variables.writesSecrets ? 'true' : ''],
         ['SECRETS_PATH_CONFLICT', string(variables.pathConflicts[?0].orValue(''))],
         ['UNRESOLVED_REFERENCES', variables.ignoresReferences && size(variables.objects) + size(variables.podTexts) > 0 ? 'ignore' : ''],
         ['ADDED_VARIABLES', variables.addedVariables.join('\n')],

@@ -18,7 +18,10 @@ pub(super) const LOG_LIMIT: Duration = Duration::from_secs(8);
 pub const NODES_AT_ONCE: usize = 16;
 pub const LOGS_PER_NODE: usize = 3;
 
-/// The path of a request for the log of one sidecar.
+/// A log that is too large consists mostly of long summaries, so one of its last lines is a summary too.
+const FEWER_LINES: u32 = 10;
+
+/// The path of a request for the log of one sidecar. It lacks the number of lines.
 pub struct Log(String);
 
 /// What the requests for the logs of one node have shown.
@@ -33,7 +36,7 @@ impl Log {
     pub fn of(pod: &Pod, container: &str) -> Self {
         let path = format!("/api/v1/namespaces/{}/pods/{}/log", pod.name.namespace, pod.name.name);
 
-        Self(format!("{path}?container={container}&tailLines={TAIL_LINES}"))
+        Self(format!("{path}?container={container}&tailLines="))
     }
 }
 
@@ -71,7 +74,11 @@ impl Cluster {
             return Err(why.clone());
         }
 
-        let result = self.get(&log.0, Limits { bytes: bytes_max, ..Limits::time(LOG_LIMIT) }).await;
+        let limits = || Limits { bytes: bytes_max, ..Limits::time(LOG_LIMIT) };
+        let result = match self.get(&format!("{}{TAIL_LINES}", log.0), limits()).await {
+            Err(RequestError::TooLarge(_)) => self.get(&format!("{}{FEWER_LINES}", log.0), limits()).await,
+            result => result,
+        };
         let has_answered = match &result {
             Ok(reply) => !reply.status.is_server_error() && reply.status != 429,
             Err(error) => matches!(error, RequestError::TooLarge(_)),

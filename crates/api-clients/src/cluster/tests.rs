@@ -19,7 +19,12 @@ fn cluster(script: fn(&str, usize) -> Option<Response<String>>) -> Cluster {
             Ok::<_, !>(response.map(|body| Body::from(body.into_bytes())))
         }
     });
-    Cluster { client: Client::new(service, "shop").into(), list: "/pods?".to_owned(), labels: String::new() }
+    Cluster {
+        client: Client::new(service, "shop").into(),
+        scope: String::new(),
+        list: "/pods?".to_owned(),
+        labels: String::new(),
+    }
 }
 
 fn page(nodes: &[&str], next: &str) -> Response<String> {
@@ -53,12 +58,12 @@ async fn list_follows_pages_and_retry_after() {
         2 => Some(Response::new(" ".repeat(17 << 20))),
         _ => url.ends_with("limit=125&continue=b%3D").then(|| page(&["b"], "")),
     });
-    assert_eq!((cluster.pods().await.unwrap().len(), begin.elapsed().as_secs()), (2, 20));
+    assert_eq!((cluster.pods_and_version(Pod::of).await.unwrap().0.len(), begin.elapsed().as_secs()), (2, 20));
 }
 
 #[tokio::test(start_paused = true)]
 async fn server_that_stays_busy_is_an_error() {
-    let error = cluster(|_, _| Some(busy())).pods().await.err().unwrap();
+    let error = cluster(|_, _| Some(busy())).pods_and_version(Pod::of).await.err().unwrap();
     assert!(error.to_string().contains("429"), "{error}");
 }
 
@@ -70,7 +75,7 @@ async fn silent_nodes_cost_one_time_limit() {
     });
 
     let begin = Instant::now();
-    let mut pods = cluster.pods().await.unwrap();
+    let mut pods = cluster.pods_and_version(Pod::of).await.unwrap().0;
     cluster.read_logs(&mut pods, &Selection::default()).await;
     assert_eq!(begin.elapsed(), LOG_LIMIT);
 
@@ -89,7 +94,7 @@ async fn failed_log_concerns_one_pod() {
         _ => Some(Response::new(SUMMARY.to_owned())),
     });
 
-    let mut pods = cluster.pods().await.unwrap();
+    let mut pods = cluster.pods_and_version(Pod::of).await.unwrap().0;
     cluster.read_logs(&mut pods, &Selection::default()).await;
 
     assert_eq!(pods.iter().filter(|pod| state(pod) == State::Unknown).count(), 2);

@@ -1,5 +1,6 @@
 //! Gathers the facts once, or in rounds for `--wait`, and chooses the exit code.
 
+mod pods;
 mod refresh;
 mod release;
 
@@ -11,8 +12,9 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use util::causes::with_causes;
 use util::output::{EXIT_FAILURE, EXIT_OK, EXIT_UNKNOWN, print};
 use util::print::{pretty, printable};
-use verdicts::{Answers, Pod, PodObject, Rows, Selection, State, Times, Verdict};
+use verdicts::{Answers, Name, Rows, Selection, State, Times, Verdict, WrittenSecrets};
 
+use self::pods::Pods;
 use crate::error::Error;
 use crate::flags::{Flags, Format};
 use crate::output::{Report, is_done};
@@ -83,7 +85,7 @@ async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error>
 
     let mut refreshed = None;
     if flags.refresh {
-        refreshed = Some(refresh::ask_sidecars(&cluster, &command.selection).await?);
+        refreshed = Some(refresh::ask_sidecars(&cluster, flags, &command.selection).await?);
     }
 
     let mut report = match flags.wait {
@@ -114,17 +116,8 @@ impl Command<'_> {
 
     /// Vault is asked last, so a change during the round cannot make an old pod look current.
     async fn of_cluster(&self, cluster: &Cluster) -> Result<Report, Error> {
-        let mut has_seen_pod = false;
-        let mut unchecked = BTreeSet::new();
-        let parse = |object: &PodObject| {
-            has_seen_pod = true;
-            if object.reads_unchecked_object() {
-                unchecked.insert(object.workload());
-            }
-            Pod::of(object)
-        };
-
-        let (mut pods, _) = cluster.pods_and_version(parse).await?;
+        let Pods { ours: mut pods, readers, mut unchecked, stopped_writers, has_seen_pod } =
+            Pods::list(cluster, self.flags).await?;
         cluster.read_logs(&mut pods, &self.selection).await;
 
         let times = Times { now_seconds: now_seconds(), changed_seconds: self.flags.changed_at };
@@ -133,16 +126,31 @@ impl Command<'_> {
 
         let mut rows = Rows::default();
         let mut is_empty = true;
-        for pod in &pods {
-            for verdict in pod.verdicts(&self.selection, &answers, times) {
+        let mut add = |pod: &Name, workload: &Name, has_node: bool, verdicts: Vec<Verdict>| {
+            for verdict in verdicts {
                 // A doubt about the whole pod does not show that the pod has the selected secret.
                 let names_no_secret = verdict.path.is_none() && verdict.state < State::Unknown;
-                is_empty &= !pod.has_node() || names_no_secret;
+                is_empty &= !has_node || names_no_secret;
 
-                rows.add(if self.flags.pods { &pod.name } else { &pod.workload }, Some(&pod.name.name), verdict);
+                rows.add(if self.flags.pods { pod } else { workload }, Some(&pod.name), verdict);
             }
+        };
+
+        let mut written = WrittenSecrets::default();
+        for pod in &pods {
+            let verdicts = pod.verdicts(&self.selection, &answers, times);
+            written.add(pod, &self.selection, &verdicts);
+            add(&pod.name, &pod.workload, pod.has_node(), verdicts);
+        }
+        for reader in &readers {
+            add(&reader.name, &reader.workload, true, written.of_reader(reader));
+        }
+        for deployment in &stopped_writers {
+            rows.add(deployment, None, Verdict::of_writer_without_pod());
         }
 
+        unchecked.retain(|workload, objects| objects.iter().any(|object| !written.has(&workload.namespace, object)));
+        let unchecked = unchecked.into_keys().collect();
         let mut report = Report { has_seen_pod, unchecked, ..Report::new(rows.finish(), is_empty) };
         if report.workloads.is_empty() {
             let secret = self.flags.path.as_ref().map_or("a secret", |wanted| &wanted.path);

@@ -75,6 +75,8 @@ impl Pod {
             verdicts.extend(expired_certificate(self.init_certificate_expiry_seconds(), times.now_seconds));
         }
 
+        self.add_written_secrets(selection, &mut verdicts);
+
         // A new pod would fail like the sidecar, whichever of its secrets has changed.
         if self.summary().sources.iter().any(|secret| secret.failure.is_some()) {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.state == State::Outdated) {
@@ -283,6 +285,10 @@ impl SourceInPod<'_> {
 
     /// Returns the first variable or file that has the secret.
     fn name(&self) -> &str {
+        if self.pod.writer.is_some() {
+            return "the pod";
+        }
+
         self.references().next().map_or("the pod", |line| match &line.target {
             Target::Variable { container, name } => self.pod.containers.variable_name(container, name),
             Target::File(name) | Target::Directory(name) | Target::Part { origin: name, .. } => name,

@@ -31,7 +31,7 @@ impl Pod {
     fn of_removed_annotation(&self) -> Option<Verdict> {
         let detail = "an annotation with references is empty, and files from before may be left";
 
-        (self.declared.has_empty_annotation && self.has_restarted)
+        (self.declared.has_empty_annotation && self.has_restarted && self.writer.is_none())
             .then(|| Verdict::doubt(detail, Advice::UncertainStart))
     }
 

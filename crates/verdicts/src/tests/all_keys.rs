@@ -83,7 +83,7 @@ fn pod_without_the_label_may_read_a_reference() {
     let projected = |name: &str| json!({"volumes": [{"projected": {"sources": [{"configMap": {"name": name}}]}}]});
     let reads = |labels: Value, spec: &Value| {
         let pod: PodObject = serde_json::from_value(json!({"metadata": {"labels": labels}, "spec": spec})).unwrap();
-        pod.reads_unchecked_object()
+        !pod.unchecked_objects().is_empty()
     };
 
     for spec in [

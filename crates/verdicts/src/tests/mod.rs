@@ -8,6 +8,7 @@ mod proof;
 mod selection;
 mod store;
 mod watcher;
+mod written;
 mod wrong_values;
 
 use references::summary::Version;

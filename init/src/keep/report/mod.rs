@@ -5,3 +5,4 @@ pub(super) mod restartable;
 pub(super) mod sender;
 pub(super) mod summary_log;
 pub(super) mod warnings;
+pub(super) mod written_secrets;

@@ -70,7 +70,7 @@ impl SummaryLog {
         // Most steps change nothing, and must not describe all sources again.
         let mut has_changed = false;
         if self.repeat_at <= now.boot || !self.is_current(of_pod, secrets, machine, now) {
-            let summary = Summary { sources: sources(secrets, machine, now), ..*of_pod };
+            let summary = Summary { sources: sources(secrets, machine, now), ..of_pod.clone() };
             has_changed = summary != self.last;
             self.line = summary.line();
             self.last = summary;
@@ -97,7 +97,7 @@ impl SummaryLog {
 
         self.revision == Some(secrets.histories().revision())
             && self.had_token == machine.current().is_some()
-            && *of_pod == Summary { sources: Vec::new(), ..self.last }
+            && *of_pod == Summary { sources: Vec::new(), written: self.last.written.clone(), ..self.last }
             && may_differ.all(|id| status(id, secrets, machine, now) == Status::of(&self.last.sources[id]))
     }
 }

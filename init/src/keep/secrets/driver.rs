@@ -78,7 +78,7 @@ impl SecretDriver {
         context.directory.check_replaceable(SECRET_STATE)?;
 
         let volumes = Volumes::open(Arc::clone(&plan), &context.directory)?;
-        if let Some(source) = volumes.missing().first() {
+        if let Some(source) = volumes.missing().first().filter(|_| !plan.writes_secrets) {
             let remedy = if variables::is_from_label() {
                 "An edit of vault-secret-files reaches only new pods, so replace this one."
             } else {

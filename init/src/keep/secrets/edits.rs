@@ -36,7 +36,9 @@ struct Followed {
 
 impl Edits {
     pub(crate) fn open(plan: Option<&Plan>) -> Result<Self, ExitError> {
-        let Some(resolved) = plan.and_then(|plan| plan.resolved.as_ref()) else { return Ok(Self::default()) };
+        // Each edit by Helm replaces a pod that writes Secrets.
+        let resolved = plan.filter(|plan| !plan.writes_secrets).and_then(|plan| plan.resolved.as_ref());
+        let Some(resolved) = resolved else { return Ok(Self::default()) };
         let follow = |objects| Followed { objects, version: None, is_refused: false };
         let copies = resolved.object_paths(&variables::get)?.into_iter().map(follow).collect();
         Ok(Self { copies, next_at: Time::ZERO })

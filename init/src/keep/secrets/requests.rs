@@ -20,9 +20,9 @@ use crate::secrets::history;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
 use crate::secrets::read_vault::values::Values;
-use crate::secrets::read_vault::{self, Mounts};
+use crate::secrets::read_vault::{self, Mounts, ReadError};
 use crate::secrets::stored_certificates::expired_certificates;
-use crate::secrets::write_files::{Unchanged, Volumes};
+use crate::secrets::write_files::{Errors, Unchanged, Volumes};
 use crate::vault::VaultError;
 use crate::{clock, log};
 
@@ -77,6 +77,7 @@ impl Shared {
             read_vault::read(&mut vault, token, &self.plan, id, &self.mounts[id], &self.budget, request.deadline).await;
         let (mut values, lifetime, _reservation) = read.map_err(|error| {
             log::error(&format!("{} The last files stay.", error.text));
+            self.tell_writer(id, &error);
             error.vault.as_ref().map_or(Answer::Refused, classify)
         })?;
         if self.may_have_new_mount(id, &values) {
@@ -122,6 +123,16 @@ impl Shared {
             has_new_values: matches!(written, Ok((true, _))),
             observation: written.ok().and_then(|(_, observation)| observation),
         })
+    }
+
+    fn tell_writer(&self, id: SourceId, error: &ReadError) {
+        let add = |errors: &mut Errors| errors.add_failed_read(&self.plan, id, &error.text, error.is_outage());
+
+        if self.plan.writes_secrets
+            && let Err(failure) = self.volumes.change_errors(add)
+        {
+            log::error(&failure.what);
+        }
     }
 
     /// A mount that is created again at its path refuses no read. Only its versions show it, because they start again.

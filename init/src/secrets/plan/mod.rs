@@ -66,6 +66,10 @@ pub(crate) struct Plan {
     pub(crate) discard_token: bool,
     /// REVOKE_UNUSED_TOKEN: no container sees the token, so it is revoked unless it owns a lease.
     pub(super) revokes_unused_token: bool,
+    /// WRITES_SECRETS: each directory becomes a Kubernetes Secret, and an error stops only its own.
+    pub(crate) writes_secrets: bool,
+    /// Then these Secrets have an invalid reference. Each has its message.
+    pub(super) invalid_secrets: BTreeMap<String, String>,
     pub(super) entries: Vec<Entry>,
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
@@ -76,7 +80,7 @@ pub(crate) struct Plan {
     pub(super) duplicates: Option<Duplicates>,
     /// `None` without SECRET_RESOLVE.
     pub(crate) resolved: Option<Resolved>,
-    pub(super) files_path: PathBuf,
+    pub(crate) files_path: PathBuf,
     pub(super) env_path: PathBuf,
 }
 
@@ -110,12 +114,16 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
     plan.usages = plan.find_usages(&readers);
     plan.variable_readers = plan.find_variable_readers(&readers);
 
-    let is_empty = plan.entries.is_empty() && plan.resolved.is_none();
+    let is_empty = plan.entries.is_empty() && plan.resolved.is_none() && !plan.writes_secrets;
     if is_empty && plan.discard_token {
         return Err(invalid("DISCARD_TOKEN needs SECRET_FILES or SECRET_ENV: the pod would get nothing."));
     }
 
     Ok((!is_empty).then_some(plan))
+}
+
+pub(crate) fn files_path(get: Get<'_>) -> PathBuf {
+    get("SECRETS_PATH").as_deref().unwrap_or(SECRETS_PATH).into()
 }
 
 /// The file exists only if a variable has a default.
@@ -132,7 +140,6 @@ fn saved_defaults(env_path: &Path) -> Result<BTreeSet<String>, ExitError> {
 
 impl Plan {
     fn from_lines(get: Get<'_>) -> Result<Self, ExitError> {
-        let path = |name, default: &str| PathBuf::from(get(name).as_deref().unwrap_or(default));
         let mut plan = Self {
             sources: Vec::new(),
             usages: Vec::new(),
@@ -140,14 +147,16 @@ impl Plan {
             refresh_interval: interval(get, "SECRET_REFRESH_INTERVAL", REFRESH_INTERVAL)?,
             discard_token: flag(get, "DISCARD_TOKEN", false)?,
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
+            writes_secrets: flag(get, "WRITES_SECRETS", false)?,
+            invalid_secrets: BTreeMap::new(),
             entries: Vec::new(),
             descriptions: BTreeMap::new(),
             variable_places: VariablePlaces::default(),
             with_default: BTreeSet::new(),
             duplicates: Duplicates::read(get),
             resolved: None,
-            files_path: path("SECRETS_PATH", SECRETS_PATH),
-            env_path: path("SECRET_ENV_PATH", SECRET_ENV_PATH),
+            files_path: files_path(get),
+            env_path: get("SECRET_ENV_PATH").as_deref().unwrap_or(SECRET_ENV_PATH).into(),
         };
 
         let mut errors = Vec::new();
@@ -155,6 +164,12 @@ impl Plan {
             let text = get(variable).unwrap_or_default();
             for (index, line) in line::split(&text).enumerate() {
                 let Err(why) = plan.add_line(line, target, get) else { continue };
+                if plan.writes_secrets {
+                    let reference = quoted(line.split_once('=').unwrap_or_default().1);
+                    let text = format!("The reference {reference} is invalid: {why}.");
+                    plan.invalid_secrets.insert(secret_of(line).to_owned(), text);
+                    continue;
+                }
 
                 errors.push(invalid_line(variable, index + 1, line, &why));
                 if matches!(why, LineError::TooMany | LineError::TooManyFiles) || errors.len() >= REFERENCES_MAX {
@@ -236,6 +251,18 @@ impl Plan {
             })
     }
 
+    /// Returns the sources of a Kubernetes Secret, or none if they are not all known.
+    pub(crate) fn sources_of_secret(&self, name: &str) -> Vec<usize> {
+        let templates = self.resolved.iter().flat_map(|resolved| &resolved.templates);
+        let parts = templates.filter(|template| template.destination.secret() == name).flat_map(Template::parts);
+        let files = self.entries.iter().filter(
+            |entry| matches!(&entry.target, Target::File(path) | Target::Directory(path) if secret_of(path) == name),
+        );
+
+        let sources = parts.map(|number| &self.entries[number]).chain(files).map(|entry| entry.source);
+        Vec::from_iter(BTreeSet::from_iter(sources.filter(|_| !self.invalid_secrets.contains_key(name))))
+    }
+
     fn find_usages(&self, readers: &Readers) -> Vec<Usage> {
         let mut usages = vec![Usage::Finished; self.sources.len()];
         let mut add = |entry: &Entry, usage: Usage| usages[entry.source] = usages[entry.source].max(usage);
@@ -293,7 +320,12 @@ impl Plan {
 
         let mut templates = Vec::new();
         for text in snapshot.texts {
-            templates.push(Template::parse(text, get, |line| self.add(line).map_err(|why| why.to_string()))?);
+            let secret = text.destination.secret().to_owned();
+            match Template::parse(text, get, |line| self.add(line).map_err(|why| why.to_string())) {
+                Ok(template) => templates.push(template),
+                Err(failure) if self.writes_secrets => _ = self.invalid_secrets.insert(secret, failure.what),
+                Err(failure) => return Err(failure),
+            }
         }
 
         let volumes = snapshot.volumes.iter().map(|volume| objects::copy_path(get, volume)).collect();
@@ -307,6 +339,11 @@ impl Plan {
             self.descriptions.get(&index).cloned()
         })
     }
+}
+
+/// With WRITES_SECRETS, each path is `SECRET/GROUP/KEY`.
+pub(crate) fn secret_of(path: &str) -> &str {
+    path.split('/').next().unwrap_or_default()
 }
 
 fn invalid_line(variable: &str, number: usize, line: &str, why: &LineError) -> String {

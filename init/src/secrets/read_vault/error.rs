@@ -50,7 +50,7 @@ impl ReadError {
     }
 
     /// Whether the reference may be right.
-    pub(super) fn is_outage(&self) -> bool {
+    pub(crate) fn is_outage(&self) -> bool {
         !matches!(self.vault, None | Some(VaultError::Refused { .. } | VaultError::Permanent(_)))
     }
 

@@ -52,11 +52,14 @@ pub(crate) async fn read(
             let serial = answer.values.keys.get("serial_number").filter(|_| request.issues);
             let status_path =
                 serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(&serial)));
-            Ok((
-                Values { mount: mount.accessor, status_path, read_seconds: vault.asked_seconds, ..answer.values },
-                answer.lifetime,
-                reservation,
-            ))
+            let values = Values {
+                has_lease: matches!(answer.lifetime, Lifetime::Lease { .. }),
+                mount: mount.accessor,
+                status_path,
+                read_seconds: vault.asked_seconds,
+                ..answer.values
+            };
+            Ok((values, answer.lifetime, reservation))
         }
         Err(_) if reservation.is_refused => Err(ReadError::over_budget(source)),
         Err(failed) => {

@@ -18,6 +18,7 @@ pub(crate) struct Values {
     pub(crate) is_absent: bool,
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
+    pub(crate) has_lease: bool,
     /// Only KV version 2 has it.
     pub(crate) version: Option<Version>,
     /// This is the accessor of the mount.
@@ -37,6 +38,7 @@ impl Values {
             keys: Keys::parse(text)?,
             is_absent: false,
             counts_down: false,
+            has_lease: false,
             version: None,
             mount: None,
             rotated_micros: None,

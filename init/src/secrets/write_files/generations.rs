@@ -228,6 +228,16 @@ pub(crate) fn read_current_file(volume: &Path, name: &str) -> io::Result<Zeroizi
     nofollow::read(volume.as_fd(), &format!("{generation}/{name}"), TOTAL_BYTES_MAX)
 }
 
+/// For another process than the one that writes. Returns `None` while the current generation is `known`, and if it was
+/// replaced during the read.
+pub(crate) fn read_new_generation(volume: BorrowedFd<'_>, known: &str) -> io::Result<Option<(String, Tree)>> {
+    let generations = Generations(volume);
+    let Some(name) = generations.current()?.filter(|name| name != known) else { return Ok(None) };
+    let tree = generations.read();
+
+    if generations.current()?.as_ref() == Some(&name) { Ok(Some((name, tree?))) } else { Ok(None) }
+}
+
 /// The names of the files in each directory. The top has an empty path.
 fn by_directory(paths: &BTreeSet<String>) -> BTreeMap<&str, Vec<&str>> {
     let mut directories: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

@@ -2,6 +2,7 @@
 
 mod convert;
 pub(super) mod env_file;
+mod errors;
 mod format;
 mod generations;
 mod links;
@@ -12,6 +13,7 @@ mod variable_files;
 mod volumes;
 
 pub(crate) use self::convert::decode;
-pub(crate) use self::generations::read_current_file;
+pub(crate) use self::errors::Errors;
+pub(crate) use self::generations::{read_current_file, read_new_generation};
 pub(crate) use self::render::all_errors;
 pub(crate) use self::volumes::{Comparison, Digest, Unchanged, Volumes};

@@ -9,16 +9,21 @@ use references::place::{Place, Refusal, Removed};
 
 use super::convert::{Content, comparable, contents};
 use super::env_file;
+use super::errors::{ERRORS_BYTES_MAX, Errors};
 use super::variable_files::{Fallback, VariableFiles};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::certificates::KEY_FILE;
 use crate::secrets::plan::snapshot::{Destination, PRIVATE_MODE, SNAPSHOT_FILE};
 use crate::secrets::plan::template::{Resolved, Template};
-use crate::secrets::plan::{Entry, Plan};
+use crate::secrets::plan::{Entry, Plan, secret_of};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
+
+const HAS_LEASE: &str = "it has a lease, which would end with this pod while others still use the Secret. Give each \
+                         pod that needs it the label and its own reference. For a certificate, turn off generate_lease in \
+                         the PKI role";
 
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
@@ -41,12 +46,25 @@ struct Output<'a> {
     trees: Trees,
     variables: VariableFiles<'a>,
     bytes: usize,
+    errors: Errors,
 }
 
 pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees) -> Result<Trees, ExitError> {
     let mut output = Output::new(plan);
-    for entry in &plan.entries {
+    let earlier = Errors::of(plan, &current.files);
+    if plan.writes_secrets {
+        // The file of the errors counts towards the limits.
+        output.errors.write(&mut output.trees.files);
+        output.bytes = ERRORS_BYTES_MAX;
+    }
+
+    for (index, entry) in plan.entries.iter().enumerate() {
         let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
+        if let Some(message) = earlier.entries.get(&index).filter(|_| values.is_none()) {
+            output.leave_out(index, message.clone());
+            continue;
+        }
+
         let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
             Some(values) => output.add_new(entry, values, current),
             None => match current.parts(entry) {
@@ -54,11 +72,19 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
                 None => Err("it was removed from the volume. Restart the container".to_owned()),
             },
         };
-        added.map_err(|why| of_entry(entry, entry_error(plan, entry, &why)))?;
+        match added.map_err(|why| entry_error(plan, entry, &why)) {
+            Ok(()) => {}
+            Err(message) if plan.writes_secrets => output.leave_out(index, message),
+            Err(message) => return Err(of_entry(entry, message)),
+        }
     }
 
     if let Some(resolved) = &plan.resolved {
         output.add_objects(resolved, current)?;
+    }
+
+    if plan.writes_secrets {
+        output.complete_secrets();
     }
 
     output.variables.write(&mut output.trees.env);
@@ -111,6 +137,11 @@ pub(crate) fn all_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<Strin
 }
 
 fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
+    // The chart has chosen the names of these files.
+    if plan.writes_secrets {
+        return format!("Cannot use {}: {why}.", plan.reference(entry));
+    }
+
     format!("Cannot write {} from {}: {why}.", plan.describe_target(entry), plan.reference(entry))
 }
 
@@ -213,12 +244,21 @@ impl<'a> Output<'a> {
             }
         }
 
-        Self { plan, trees: Trees::default(), variables, bytes: 0 }
+        Self { plan, trees: Trees::default(), variables, bytes: 0, errors: Errors::default() }
     }
 
     fn add_new(&mut self, entry: &Entry, values: &Values, current: &Trees) -> Result<(), String> {
+        if self.plan.writes_secrets && values.has_lease {
+            return Err(HAS_LEASE.to_owned());
+        }
+
         let stores = entry.options.is_pkcs12().then(|| current.parts(entry)).flatten().unwrap_or_default();
         for (key, new) in placed_contents(self.plan, entry, values)? {
+            // It would be wrong a second later, and each start of the pod would change the Secret.
+            if self.plan.writes_secrets && values.counts_down && key == COUNTDOWN {
+                continue;
+            }
+
             let is_same = |old: &[u8]| comparable(entry, old) == comparable(entry, &new);
             let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
             self.add(entry, &key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
@@ -235,7 +275,12 @@ impl<'a> Output<'a> {
                 let mode = if is_public { MODE } else { entry.options.mode() };
                 self.trees.files.insert(format!("{name}{key}"), File { mode, content });
                 if self.trees.files.len() > FILES_MAX {
-                    return Err(format!("there are more than {FILES_MAX} files. Use format=json"));
+                    let remedy = if self.plan.writes_secrets {
+                        "Move some Secrets to another release"
+                    } else {
+                        "Use format=json"
+                    };
+                    return Err(format!("there are more than {FILES_MAX} files. {remedy}"));
                 }
             }
             Target::Variable { container, name } => {
@@ -277,7 +322,44 @@ impl<'a> Output<'a> {
             self.variables.add_container(container);
         }
 
-        templates.into_iter().try_for_each(|template| self.add_template(template))
+        for template in templates {
+            let of_part = template.parts().filter_map(|number| self.errors.entries.get(&number)).max().cloned();
+            match of_part.map_or_else(|| self.add_template(template), |what| Err(ExitError::new(Cause::Secret, what))) {
+                Err(failure) if self.plan.writes_secrets => {
+                    self.errors.add_secret(template.destination.secret(), &failure.what);
+                }
+                result => result?,
+            }
+        }
+
+        Ok(())
+    }
+
+    fn leave_out(&mut self, index: usize, message: String) {
+        if let Target::File(name) | Target::Directory(name) = &self.plan.entries[index].target {
+            self.trees.files.retain(|path, _| path != name && !(name.ends_with('/') && path.starts_with(name)));
+            self.errors.add_secret(secret_of(name), &message);
+        }
+
+        self.errors.entries.insert(index, message);
+    }
+
+    /// Repeats the texts among the files, so that all keys of a Kubernetes Secret change in one step.
+    fn complete_secrets(&mut self) {
+        for (name, message) in &self.plan.invalid_secrets {
+            self.errors.add_secret(name, message);
+        }
+
+        for (path, file) in self.trees.copies.iter().flatten() {
+            if self.trees.files.len() < FILES_MAX {
+                self.trees.files.insert(path.clone(), file.clone());
+            } else {
+                let message = format!("All Secrets have more than {FILES_MAX} keys. Move some to another release.");
+                self.errors.add_secret(secret_of(path), &message);
+            }
+        }
+
+        self.errors.write(&mut self.trees.files);
     }
 
     /// Keeps the saved edits, and returns the templates of each edited volume.

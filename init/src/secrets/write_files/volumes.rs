@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::convert::comparable;
 use super::env_file;
+use super::errors::{ERRORS_FILE, Errors};
 use super::generations::Generations;
 use super::places;
 use super::render::{Trees, edit_name, is_rendered, part_name, render};
@@ -64,7 +65,7 @@ impl Volumes {
             Directory::open_as(variable, path).map_err(|failure| ExitError::new(Cause::Volume, failure.what))
         };
 
-        let has_files = plan.entries.iter().any(|entry| entry.target.is_file());
+        let has_files = plan.writes_secrets || plan.entries.iter().any(|entry| entry.target.is_file());
         let has_env = plan.entries.iter().any(|entry| !entry.target.is_file()) || plan.resolved.is_some();
         let files = has_files.then(|| open("SECRETS_PATH", &plan.files_path)).transpose()?;
         let env = has_env.then(|| open("SECRET_ENV_PATH", &plan.env_path)).transpose()?;
@@ -92,6 +93,17 @@ impl Volumes {
     /// Writes all sources, and takes nothing from the current files.
     pub(crate) fn replace_all(&self, answers: &[(usize, &Values)]) -> Result<(), ExitError> {
         self.replace(&self.read()?, &render(&self.plan, answers, &Trees::default())?).map(drop)
+    }
+
+    /// For a pod that writes Kubernetes Secrets. An entry loses its files when it gets an error.
+    pub(crate) fn change_errors(&self, change: impl FnOnce(&mut Errors)) -> Result<(), ExitError> {
+        let current = self.read()?;
+        let mut errors = Errors::of(&self.plan, &current.files);
+        change(&mut errors);
+
+        let mut changed = current.clone();
+        errors.write(&mut changed.files);
+        self.replace(&current, &render(&self.plan, &[], &changed)?).map(drop)
     }
 
     /// The kubelet reads the file of a container's variables only when it starts that container.
@@ -158,7 +170,8 @@ impl Volumes {
     /// Reads only the files of this source. Returns `None` if one of them differs, or cannot be read.
     pub(crate) fn unchanged(&self, source: usize, values: &Values) -> Option<Unchanged> {
         let current = self.read_source(source).ok()?;
-        if !self.entries_of(source).all(|entry| is_rendered(&self.plan, entry, values, &current)) {
+        let has_error = Errors::of(&self.plan, &current.files).has_source(&self.plan, source);
+        if has_error || !self.entries_of(source).all(|entry| is_rendered(&self.plan, entry, values, &current)) {
             return None;
         }
 
@@ -231,7 +244,7 @@ impl Volumes {
 
     /// Reads the files with the values of one source. The copies are left out, because they only repeat those values.
     fn read_source(&self, source: usize) -> Result<Trees, ExitError> {
-        let mut files = BTreeSet::new();
+        let mut files = BTreeSet::from_iter(self.plan.writes_secrets.then(|| ERRORS_FILE.to_owned()));
         let mut env = BTreeSet::new();
 
         for entry in self.entries_of(source) {

@@ -299,7 +299,7 @@ impl<'a> Keys<'a> {
                 let (line, message) = if entry.is_read.get() {
                     references.found.error.clone().unwrap_or_else(|| (first_line, message::unread_key()))
                 } else if entry.object.is_pull_secret() {
-                    (first_line, message::in_pull_secret(message::unread_object(&entry.data.name)))
+                    (first_line, message::pull_secret())
                 } else if allowed.iter().any(|name| name.eq_ignore_ascii_case(&entry.data.name)) {
                     continue;
                 } else {

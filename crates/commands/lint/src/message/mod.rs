@@ -24,7 +24,7 @@ const ADD_LABEL: &str = "Give the pod template the label pod.boostport.com/vault
 const USE_LABEL: &str =
     "Remove the pod's own init container of kubernetes-vault and its annotation, and use the label.";
 const OWN_SECRET: &str = "an existing Secret, which you also pass to lint with --existing FILE";
-const REAL_SECRET: &str = "a Secret that Vault Secrets Operator or External Secrets fills";
+const REAL_SECRET: &str = "a Secret that the chart kubernetes-vault-secrets writes (docs/kubernetes-secrets.md)";
 
 /// The text lists the findings in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -23,6 +23,10 @@ pub(crate) fn in_pull_secret(message: Message) -> Message {
     Message { remedy, ..message }
 }
 
+pub(crate) fn pull_secret() -> Message {
+    in_pull_secret(error("other-reader", "The kubelet sends this reference to the registry as text.", ""))
+}
+
 pub(crate) fn unread_key() -> Message {
     let cause = "No pod in these manifests reads this key. A program that reads it from the API server gets the \
                  reference as text.";

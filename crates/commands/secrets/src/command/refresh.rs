@@ -4,14 +4,16 @@ use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use verdicts::{Answers, Pod, Selection, Times};
 
+use super::pods::Pods;
 use crate::error::Error;
+use crate::flags::Flags;
 use crate::output::Report;
 use api_clients::clock::now_millis;
 use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
 
 /// The report has only notes.
-pub(super) async fn ask_sidecars(cluster: &Cluster, selection: &Selection) -> Result<Report, Error> {
-    let mut pods = cluster.pods().await?;
+pub(super) async fn ask_sidecars(cluster: &Cluster, flags: &Flags, selection: &Selection) -> Result<Report, Error> {
+    let mut pods = Pods::list(cluster, flags).await?.ours;
     if !selection.includes_all() {
         cluster.read_logs(&mut pods, selection).await;
     }

@@ -1,0 +1,22 @@
+{{- $plan := include "kubernetes-vault-secrets.plan" . | fromJson -}}
+{{- /* A name without the release lets Helm refuse a second release for the same Secret. */ -}}
+{{- range $name, $definition := $plan.definitions }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "kubernetes-vault-secrets.metadata" (list $ $definition.owner) }}
+data:
+  purpose: This ConfigMap owns the Secret {{ $name }}, so Kubernetes deletes that Secret together with it.
+{{- end }}
+{{- with $plan.texts }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "kubernetes-vault-secrets.metadata" (list $ "") }}
+  annotations: {pod.boostport.com/vault-references: allowed}
+data:
+  {{- /* JSON keeps each line break at the end of a text. */}}
+  {{- range $key, $text := . }}
+  {{ toJson $key }}: {{ toJson $text }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,156 @@
+//! Compares one Kubernetes Secret with its files, and decides what to write. It has no I/O.
+//!
+//! Must never happen: a write that changes nothing, or a write to a Secret of others that the user has not asked for.
+
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::api::MANAGER;
+
+/// Each new set of values gets a higher number. So a writer can tell the work of another writer from an edit.
+const REVISION: &str = "kubernetes-vault/revision";
+
+/// The keys of a Secret, with their values in base64.
+pub(super) type Data = Map<String, Value>;
+
+/// An entry of the chart's values, without its references.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Definition {
+    r#type: String,
+    /// The Secret goes with this ConfigMap.
+    pub(super) owner: String,
+    labels: Map<String, Value>,
+    annotations: Map<String, Value>,
+    take_over: bool,
+}
+
+pub(super) struct Secret {
+    pub(super) name: String,
+    pub(super) definition: Definition,
+    /// The Secret once had these values of ours.
+    delivered: Data,
+    /// The object as it was at the last look.
+    last: Value,
+}
+
+/// The body of a request. It lacks the owner if `needs_owner`, because that takes a request of its own.
+pub(super) struct Write {
+    pub(super) body: Value,
+    pub(super) needs_owner: bool,
+    /// An edit or a deletion has caused it, and no change of the files.
+    pub(super) is_repair: bool,
+}
+
+impl Secret {
+    pub(super) fn new(name: String, definition: Definition) -> Self {
+        Self { name, definition, delivered: Data::new(), last: Value::Null }
+    }
+
+    /// `found` is `null` if the Secret does not exist. Returns `None` if it is as it should be.
+    pub(super) fn decide(&mut self, data: &Data, found: &Value) -> Result<Option<Write>, String> {
+        let has_our_owner =
+            owners(found).any(|one| one["kind"] == "ConfigMap" && one["name"] == *self.definition.owner);
+        let has_data = found["data"].as_object() == Some(data);
+        let is_repair = self.delivered == *data;
+
+        if !found.is_null() {
+            self.check(found, has_our_owner)?;
+        }
+
+        // During a replacement of the pod, two writers have different certificates. The one with the newer values wins.
+        let is_of_other_writer = revision(found) > revision(&self.last) || found["data"] == self.last["data"];
+        if has_our_owner && is_repair && !has_data && is_of_other_writer {
+            self.last = found.clone();
+            return Err("Another pod of this release has written other values. If that pod is gone, restart this one."
+                .to_owned());
+        }
+
+        let mut annotations = self.definition.annotations.clone();
+        let number = revision(found).max(revision(&self.last)).saturating_add((!has_data).into());
+        annotations.insert(REVISION.to_owned(), number.to_string().into());
+
+        let data = changes(data, &found["data"], keys(&found["data"]));
+        let [labels, annotations] = [("labels", &self.definition.labels), ("annotations", &annotations)]
+            .map(|(field, wanted)| changes(wanted, &found["metadata"][field], our_keys(found, field)));
+        if has_our_owner && [&data, &labels, &annotations].iter().all(|changed| changed.is_empty()) {
+            return Ok(None);
+        }
+
+        let mut metadata = json!({"name": self.name, "labels": labels, "annotations": annotations});
+        if !found.is_null() {
+            metadata["resourceVersion"] = found["metadata"]["resourceVersion"].clone();
+        }
+
+        let body = json!({
+            "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": self.definition.r#type, "data": data,
+        });
+        Ok(Some(Write { body, needs_owner: !has_our_owner, is_repair }))
+    }
+
+    fn check(&self, found: &Value, has_our_owner: bool) -> Result<(), String> {
+        // A restore from a backup drops the owner, and `kubectl replace` may also drop the annotation.
+        let was_ours = revision(found) > 0 || found["metadata"]["uid"] == self.last["metadata"]["uid"];
+        if !(has_our_owner || self.definition.take_over || was_ours && owners(found).next().is_none()) {
+            return Err("A Secret with this name exists, and is not ours. To replace its values and its owner, add \
+                        takeOver: true to its entry."
+                .to_owned());
+        }
+
+        let other_type = found["type"].as_str().filter(|other| *other != self.definition.r#type);
+        other_type.map_or(Ok(()), |other| {
+            Err(format!(
+                "It has the type {other}, which cannot change. Give its entry that type, or delete the Secret, and it is \
+                 created again."
+            ))
+        })
+    }
+
+    /// `object` has these values now. Returns since when, in Unix seconds on the API server's clock.
+    pub(super) fn record(&mut self, data: &Data, object: Value) -> i64 {
+        let writers =
+            managers(&object).filter(|one| one["manager"] == MANAGER || one["fieldsV1"]["f:data"].is_object());
+        let times = writers.filter_map(|one| one["time"].as_str()?.parse::<jiff::Timestamp>().ok());
+        // Without the times, each reader may have older values.
+        let since = times.max().map_or(i64::MAX, jiff::Timestamp::as_second);
+
+        self.delivered.clone_from(data);
+        self.last = object;
+        since
+    }
+}
+
+/// Returns the part of a merge patch that gives `found` all of `wanted`, and takes the other `removable` keys away.
+fn changes<'a>(wanted: &Data, found: &Value, removable: impl Iterator<Item = &'a str>) -> Data {
+    let removed = removable.filter(|key| !wanted.contains_key(*key)).map(|key| (key.to_owned(), Value::Null));
+    let set = wanted.iter().filter(|(key, value)| found[*key] != **value);
+
+    set.map(|(key, value)| (key.clone(), value.clone())).chain(removed).collect()
+}
+
+/// Returns the labels or annotations that a writer has set. Those of other programs stay.
+fn our_keys<'a>(object: &'a Value, field: &str) -> impl Iterator<Item = &'a str> {
+    let field = format!("f:{field}");
+    let ours = managers(object).filter(|one| one["manager"] == MANAGER);
+
+    ours.flat_map(move |one| keys(&one["fieldsV1"]["f:metadata"][&field])).filter_map(|key| key.strip_prefix("f:"))
+}
+
+fn keys(map: &Value) -> impl Iterator<Item = &str> {
+    map.as_object().into_iter().flat_map(Map::keys).map(String::as_str)
+}
+
+fn owners(object: &Value) -> impl Iterator<Item = &Value> {
+    object["metadata"]["ownerReferences"].as_array().into_iter().flatten()
+}
+
+fn managers(object: &Value) -> impl Iterator<Item = &Value> {
+    object["metadata"]["managedFields"].as_array().into_iter().flatten()
+}
+
+fn revision(object: &Value) -> u64 {
+    object["metadata"]["annotations"][REVISION].as_str().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests;
