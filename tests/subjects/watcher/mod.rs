@@ -42,7 +42,7 @@ async fn install(shell: &Shell) -> Result<()> {
 }
 
 /// Returns the address of the watcher's pod, once a rollout has left only one.
-async fn address(bed: &Testbed) -> Result<String> {
+pub(crate) async fn address(bed: &Testbed) -> Result<String> {
     let selector = format!("--selector=app.kubernetes.io/name={NAME}");
     let get = ["-n", "kubernetes-vault", "get", "pods", &selector, "-o=jsonpath={.items[*].status.podIP}"];
 
@@ -69,7 +69,7 @@ async fn metric(address: &str, texts: &[&str]) -> Result<f64> {
     Ok(sum)
 }
 
-async fn wait_for_metric(address: &str, texts: &[&str], expected: f64) -> Result<()> {
+pub(crate) async fn wait_for_metric(address: &str, texts: &[&str], expected: f64) -> Result<()> {
     let has_it = async || Ok((metric(address, texts).await? == expected).then_some(()));
     let result = poll_until("a metric", LIMIT, has_it).await;
 

@@ -1,7 +1,7 @@
 //! Bad entries, an outage of Vault, and other programs that want the same Secret.
 
 use anyhow::{Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use testbed::Testbed;
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
 };
 use crate::helpers::pages::{steps, wait_until_printed, wait_until_shown};
 use crate::helpers::shell::Shell;
+use crate::watcher::{address, wait_for_metric};
 
 const WRITE: &str = "vault kv put secret/shop/odd 'a b=CANARY' && vault kv put secret/shop/gone key=CANARY &&
     head -c 600000 /dev/zero | tr '\\0' a > half && vault kv put secret/shop/half key=@half &&
@@ -59,6 +60,9 @@ pub(super) async fn bad_entries(bed: &Testbed) -> Result<()> {
 
         shell.one("vault kv patch secret/shop/web PASWORD=corrected").await?;
         wait_for(shell, "typo", ".data", r#"{"a":"corrected","b":"text"}"#).await?;
+
+        shell.all(&steps("docs/watcher.md", "install")?).await?;
+        wait_for_metric(&address(bed).await?, &[r#"state="failing",workload="secrets-writer""#], 1.0).await?;
         outage(bed, shell).await
     })
     .await
@@ -67,14 +71,14 @@ pub(super) async fn bad_entries(bed: &Testbed) -> Result<()> {
 async fn check_nothing_is_damaged(shell: &Shell) -> Result<()> {
     let secrets = "kubectl -n shop get secrets -l '!owner' -o json | jq -cj '[.items[] | [.metadata.name, .data.key]]'";
     let expected = json!([["gone", "Q0FOQVJZ"], ["of-others", "dGhlaXJz"], ["other-type", "dGhlaXJz"], ["web", null]]);
-    let found = shell.one(secrets).await?;
-    ensure!(found == expected.to_string(), "{found}");
+    let found = serde_json::from_str::<Value>(&shell.one(secrets).await?)?;
+    ensure!(found == expected, "{found}");
 
     let report = "kubernetes-vault secrets -n shop -o json";
     wait_until_printed(shell, report, r#""state": "failing" ... the Secret of-others is not up to date"#).await?;
     wait_until_printed(shell, "kubectl -n shop get deployment secrets-writer", "0/1").await?;
 
-    let logs = "kubectl -n shop logs deployment/secrets-writer --all-containers";
+    let logs = "for name in vault-keep writer; do kubectl -n shop logs deployment/secrets-writer -c $name; done";
     let printed = shell.one(&format!("{logs} && kubectl -n shop get events && ! {report}")).await?;
     ensure!(!["CANARY", "Q0FOQVJZ", "correct-horse"].iter().any(|value| printed.contains(value)), "{printed}");
     Ok(())
@@ -107,8 +111,8 @@ pub(super) async fn other_writers(bed: &Testbed) -> Result<()> {
         install(shell).await?;
 
         shell.one("kubectl -n shop delete configmap operator --cascade=foreground").await?;
-        let found = field(shell, "web", "[.metadata.uid, .data]").await?;
-        ensure!(found == json!([uid, {"PASSWORD": "correct-horse", "SENTRY_DSN": ""}]).to_string(), "{found}");
+        let found: Value = serde_json::from_str(&field(shell, "web", "[.metadata.uid, .data]").await?)?;
+        ensure!(found == json!([uid, {"PASSWORD": "correct-horse", "SENTRY_DSN": ""}]), "{found}");
 
         let second = "! helm install second charts/kubernetes-vault-secrets -n shop --values secrets.yaml";
         ensure!(shell.one(second).await?.contains("vault-secret-"));

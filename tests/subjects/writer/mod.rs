@@ -20,7 +20,7 @@ testbed::cases! {
     #[gate] Cluster: writer_keeps_a_secret_current = page::follow,
     #[pages(PAGE)]
     #[slow] Cluster: writer_writes_each_kind_of_secret = kinds::each,
-    #[pages(PAGE)]
+    #[pages(PAGE, "docs/watcher.md")]
     #[slow] Cluster: writer_stops_only_the_bad_entries = faults::bad_entries,
     #[pages(PAGE)]
     #[slow] Cluster: writer_shares_a_secret_with_no_one = faults::other_writers,
