@@ -16,11 +16,13 @@ secrets: {}
 #     type: Opaque
 #     labels: {}
 #     annotations: {}
-#     # With true, the writer replaces the values and the owner of a Secret that already exists.
+#     # With true, the Secret stays when its entry or its release is removed.
+#     keep: false
+#     # With true, the writer replaces the values and the owner of a Secret that already exists. This includes `keep`.
 #     takeOver: false
 
-# How often the writer reads each KV secret again. If empty, every five minutes.
-refreshInterval: ""
+# How often the writer reads each KV secret again, and tries one that Vault has refused.
+refreshInterval: 1m
 
 # This is the init image. The writer's pod gets the pull secrets of the other chart's injection.imagePullSecrets.
 image:

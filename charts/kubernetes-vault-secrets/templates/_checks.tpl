@@ -20,6 +20,17 @@
   {{- fail (print $place ".from must name one whole secret, such as ~/shop/web. Only format=tls, optional, decode= and encode= can follow. For one key, write `data: {NAME: \"vault:PATH#KEY\"}`") -}}
 {{- end -}}
 
+{{- range $key, $value := $secret.labels -}}
+  {{- if not (regexMatch `^([A-Za-z0-9]([-.\w]{0,61}[A-Za-z0-9])?)?$` $value) -}}
+    {{- fail (print $place ".labels." $key " is not the value of a label. Use at most 63 letters and digits, with -, _ and . inside") -}}
+  {{- end -}}
+{{- end -}}
+{{- range $key, $value := $secret.annotations -}}
+  {{- if regexMatch `(^|\$\{)vault:\S+#` $value -}}
+    {{- fail (print $place ".annotations." $key " has a reference, which would stay text. Only `data` can have one") -}}
+  {{- end -}}
+{{- end -}}
+
 {{- $references := list $from -}}
 {{- range $key, $value := $data -}}
   {{- if not (regexMatch `^\.?[-\w][-.\w]*$` $key) -}}

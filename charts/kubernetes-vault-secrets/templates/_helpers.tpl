@@ -41,6 +41,7 @@ init/src/writer/input.rs.
       "owner" (print "vault-secret-" $name)
       "labels" ($secret.labels | default dict)
       "annotations" ($secret.annotations | default dict)
+      "checksum" (pick $secret "from" "data" | toJson | sha256sum | trunc 12)
       "takeOver" ($secret.takeOver | default false)) -}}
 
     {{- with $secret.from -}}

@@ -5,6 +5,12 @@
 apiVersion: v1
 kind: ConfigMap
 {{ include "kubernetes-vault-secrets.metadata" (list $ $definition.owner) }}
+{{- /* The rollback of a failed release must not delete a Secret that was there before. */}}
+{{- if or $definition.takeOver (get $.Values.secrets $name).keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+{{- end }}
 data:
   purpose: This ConfigMap owns the Secret {{ $name }}, so Kubernetes deletes that Secret together with it.
 {{- end }}

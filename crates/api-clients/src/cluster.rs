@@ -17,7 +17,7 @@ use references::encode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use verdicts::{Name, Pod, PodObject, WRITER_LABEL};
+use verdicts::{Name, OWNER_PREFIX, Pod, PodObject, WRITER_LABEL};
 use zeroize::Zeroizing;
 
 pub use self::events::{PodEvent, WatchError};
@@ -77,18 +77,25 @@ impl Cluster {
         Ok(self.list_pods(&encode(WRITER_LABEL).to_string(), Pod::of).await?.0)
     }
 
-    /// Returns their Deployments, including those without a pod.
-    pub async fn writer_deployments(&self) -> Result<Vec<Name>, Error> {
+    /// Returns the Secrets that a writer has or had. The role `view` cannot list Secrets, so their owners stand for them.
+    pub async fn written_secrets(&self) -> Result<Vec<Name>, Error> {
         let mut names = Vec::new();
-        let path = format!("/apis/apps/v1/{}deployments?labelSelector={}", self.scope, encode(WRITER_LABEL));
-        let add = |object: Value| {
-            let [namespace, name] =
-                ["namespace", "name"].map(|field| object["metadata"][field].as_str().map_or_default(str::to_owned));
-            names.push(Name { namespace, kind: "Deployment".to_owned(), name });
+        let path = format!("/api/v1/{}configmaps?labelSelector={}", self.scope, encode(WRITER_LABEL));
+        let add = |owner: Value| {
+            let field = |name| owner["metadata"][name].as_str().unwrap_or_default();
+            let secret = |name: &str| Name {
+                namespace: field("namespace").to_owned(),
+                kind: "Secret".to_owned(),
+                name: name.to_owned(),
+            };
+
+            // The other ConfigMap of a release has its texts.
+            let is_owner = owner["data"]["purpose"].is_string();
+            names.extend(field("name").strip_prefix(OWNER_PREFIX).filter(|_| is_owner).map(secret));
             Ok(())
         };
 
-        self.visit_pages(&path, add).await.map_err(|why| Error::List("deployments", why))?;
+        self.visit_pages(&path, add).await.map_err(|why| Error::List("configmaps", why))?;
         Ok(names)
     }
 

@@ -46,15 +46,24 @@ pub struct Summary {
 #[serde(rename_all = "camelCase")]
 pub struct Written {
     pub name: String,
-    /// These are indexes into [`Summary::sources`]. There are none if one of its references is invalid.
+    /// These are indexes into [`Summary::sources`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub sources: Vec<usize>,
-    /// The Secret has the values of the files, and has had them since this time on the API server's clock.
+    /// The Secret has the values of the files.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub current_since_seconds: Option<i64>,
-    /// Without this and without that time, the write is still to come.
+    pub current: Option<Since>,
+    /// If the Secret is not current and has no failure, its write is still to come.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failure: Option<String>,
+}
+
+/// The last changes of a Kubernetes Secret. On the API server's clock, each was at this time or earlier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Since {
+    pub values_seconds: i64,
+    /// Before this, the Secret may have had other sources.
+    pub sources_seconds: i64,
 }
 
 /// One source, as the pod's volumes have it.

@@ -211,7 +211,7 @@ impl Advice {
                 "kubectl describe pod has the cause and the remedy. Until then, the Secret keeps its last values."
             }
             Self::StartWriter => {
-                "Scale it to one replica. If it has one, kubectl describe replicaset says why there is no pod."
+                "Start its writer. If the Secret has no entry any more, delete the ConfigMap vault-secret-NAME, which also deletes the Secret unless you add --cascade=orphan."
             }
             Self::AwaitWriter => "Try again in a few seconds.",
             Self::WriterFirst => "Follow the advice for the pod that writes this Secret. Then restart these pods.",

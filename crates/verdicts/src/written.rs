@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use references::pod::SECRETS_TO_WRITE;
-use references::summary::Written;
+use references::summary::{Since, Written};
 use serde::de::IgnoredAny;
 
 use crate::object::PodObject;
@@ -14,8 +14,11 @@ use crate::selection::{Selection, path_of};
 use crate::verdict::{Advice, State, Verdict};
 use crate::workloads::Name;
 
-/// The chart gives this label to the Deployment and to its pod.
+/// The chart gives this label to the writer's pod, and to the ConfigMap that owns each Secret.
 pub const WRITER_LABEL: &str = "app.kubernetes.io/name=kubernetes-vault-secrets";
+
+/// The name of that ConfigMap has this before the name of its Secret.
+pub const OWNER_PREFIX: &str = "vault-secret-";
 
 /// The container that writes the Secrets.
 pub(crate) struct Writer {
@@ -32,14 +35,15 @@ pub struct Reader {
     created_seconds: Option<i64>,
 }
 
-/// The selected Secrets, by namespace and name. One has two items while its pod is being replaced.
+/// The Secrets by namespace and name. One has two items while its pod is being replaced.
 #[derive(Default)]
-pub struct WrittenSecrets(BTreeMap<(String, String), Vec<SelectedSecret>>);
+pub struct WrittenSecrets(BTreeMap<(String, String), Vec<JudgedSecret>>);
 
-struct SelectedSecret {
-    paths: Vec<String>,
-    /// It is `None` unless the Secret is proven to have what Vault has.
-    proven_since_seconds: Option<i64>,
+struct JudgedSecret {
+    /// It is `None` if the Secret has no selected source.
+    path: Option<String>,
+    /// It is `None` if the Secret may have an older value of a selected source.
+    since: Option<Since>,
 }
 
 impl Writer {
@@ -55,71 +59,64 @@ impl Writer {
 }
 
 impl Pod {
-    pub fn writes_secret_of(&self, reader: &Reader) -> bool {
-        let is_near = self.name.namespace == reader.name.namespace;
+    /// `name` is that of a Secret.
+    pub fn writes(&self, namespace: &str, name: &str) -> bool {
+        self.name.namespace == namespace && self.writer.as_ref().is_some_and(|writer| writer.names.contains(name))
+    }
 
-        is_near && self.writer.as_ref().is_some_and(|writer| !writer.names.is_disjoint(&reader.secrets))
+    pub fn writes_secret_of(&self, reader: &Reader) -> bool {
+        reader.secrets.iter().any(|name| self.writes(&reader.name.namespace, name))
     }
 
     /// Names the Secrets in the verdicts about their sources, and adds a verdict for each that lacks the pod's values.
+    ///
+    /// That verdict counts for any selection, because the Secret may still have the values of its earlier references.
     pub(crate) fn add_written_secrets(&self, selection: &Selection, verdicts: &mut Vec<Verdict>) {
         let Some(writer) = &self.writer else { return };
-        let selected = self.selected_secrets(selection);
+        let secrets = self.written_secrets(selection);
 
         for verdict in verdicts.iter_mut().filter(|verdict| !verdict.is_proven()) {
             let has_path = |paths: &[String]| verdict.path.as_ref().is_some_and(|path| paths.contains(path));
-            let names = selected.iter().filter(|(_, _, paths)| has_path(paths)).map(|(name, ..)| *name);
+            let names = secrets.iter().filter(|(_, _, paths)| has_path(paths)).map(|(name, ..)| *name);
 
             if let names @ [_, ..] = &Vec::from_iter(names)[..] {
                 verdict.detail += &format!(", for the Secret {}", names.join(" and "));
             }
         }
 
-        for (name, written, paths) in selected {
-            let verdict = match written {
-                _ if self.is_terminating && !writer.is_running => continue,
-                Some(Written { failure: Some(cause), .. }) => Verdict::new(
-                    State::Failing,
-                    format!("the Secret {name} is not up to date. {cause}"),
-                    Advice::WriterLog,
-                ),
-                Some(Written { current_since_seconds: Some(_), .. }) if writer.is_running => continue,
-                _ if writer.is_running && self.has_summary() => Verdict::new(
-                    State::Unknown,
-                    format!("the Secret {name} is still to be written"),
-                    Advice::AwaitWriter,
-                ),
-                // The pod's own verdict has the cause, if the pod has failed.
-                _ => {
-                    Verdict::new(State::Unknown, format!("nothing shows what the Secret {name} has"), Advice::WriterLog)
+        for (name, written, paths) in secrets {
+            let (state, detail, advice) = match written {
+                Some(Written { failure: Some(cause), .. }) => {
+                    (State::Failing, format!("the Secret {name} is not up to date. {cause}"), Advice::WriterLog)
                 }
+                Some(Written { current: Some(_), .. }) if writer.is_running => continue,
+                _ if writer.is_running && self.has_summary() => {
+                    (State::Unknown, format!("the Secret {name} is still to be written"), Advice::AwaitWriter)
+                }
+                // The pod's own verdict has the cause, if the pod has failed.
+                _ => (State::Unknown, format!("nothing shows what the Secret {name} has"), Advice::WriterLog),
             };
 
-            verdicts.push(Verdict { path: paths.into_iter().next(), ..verdict });
+            verdicts.push(Verdict { path: paths.into_iter().next(), ..Verdict::new(state, detail, advice) });
         }
     }
 
-    /// Returns each Secret that may have a selected source, with what the pod says about it, and with those paths.
-    fn selected_secrets(&self, selection: &Selection) -> Vec<(&str, Option<&Written>, Vec<String>)> {
+    /// Returns each Secret with what the pod says about it, and with the paths of its selected sources.
+    fn written_secrets(&self, selection: &Selection) -> Vec<(&str, Option<&Written>, Vec<String>)> {
         let summary = self.summary();
-        let mut selected = Vec::new();
+        let selected_path = |index: &usize| {
+            let source = references::parse(&summary.sources.get(*index)?.source).ok()?.source;
+            selection.includes(&source, self.shown_vault_namespace()).then(|| path_of(&source))
+        };
 
+        let mut secrets = Vec::new();
         for name in self.writer.iter().flat_map(|writer| &writer.names) {
             let written = summary.written.iter().find(|written| written.name == *name);
-            let indexes = written.map_or_default(|written| written.sources.as_slice());
-            let sources =
-                indexes.iter().filter_map(|index| references::parse(&summary.sources.get(*index)?.source).ok());
-            let sources = sources.map(|reference| reference.source);
-            let sources = sources.filter(|source| selection.includes(source, self.shown_vault_namespace()));
-            let paths = Vec::from_iter(sources.map(|source| path_of(&source)));
-
-            let may_have_any = indexes.is_empty() && written.is_none_or(|one| one.current_since_seconds.is_none());
-            if !paths.is_empty() || may_have_any {
-                selected.push((name.as_str(), written, paths));
-            }
+            let paths = written.iter().flat_map(|written| &written.sources).filter_map(selected_path).collect();
+            secrets.push((name.as_str(), written, paths));
         }
 
-        selected
+        secrets
     }
 }
 
@@ -141,13 +138,13 @@ impl Reader {
 impl WrittenSecrets {
     /// `verdicts` are those of the pod.
     pub fn add(&mut self, pod: &Pod, selection: &Selection, verdicts: &[Verdict]) {
-        for (name, written, paths) in pod.selected_secrets(selection) {
+        for (name, written, paths) in pod.written_secrets(selection) {
             let is_about_it = |verdict: &&Verdict| verdict.path.as_ref().is_none_or(|path| paths.contains(path));
             let is_proven = verdicts.iter().filter(is_about_it).all(Verdict::is_proven);
-            let proven_since_seconds = written.and_then(|written| written.current_since_seconds).filter(|_| is_proven);
+            let since = written.and_then(|written| written.current).filter(|_| is_proven);
 
             let key = (pod.name.namespace.clone(), name.to_owned());
-            self.0.entry(key).or_default().push(SelectedSecret { paths, proven_since_seconds });
+            self.0.entry(key).or_default().push(JudgedSecret { path: paths.into_iter().next(), since });
         }
     }
 
@@ -161,19 +158,23 @@ impl WrittenSecrets {
 
         for name in &reader.secrets {
             for secret in self.0.get(&(reader.name.namespace.clone(), name.clone())).into_iter().flatten() {
-                let verdict = match secret.proven_since_seconds {
-                    None => {
-                        Verdict::doubt(format!("it reads the Secret {name}, which may be old"), Advice::WriterFirst)
-                    }
-                    // Both times are in whole seconds.
-                    since if reader.created_seconds > since => Verdict::PROVEN,
-                    Some(_) => Verdict::doubt(
-                        format!("it is older than the values of the Secret {name}"),
-                        Advice::UncertainStart,
-                    ),
+                // Both times are in whole seconds, so a pod from the same second counts as older.
+                let is_older = |seconds| reader.created_seconds <= Some(seconds);
+                let older_than = |what| {
+                    Verdict::doubt(format!("it is older than the {what} of the Secret {name}"), Advice::UncertainStart)
                 };
 
-                verdicts.push(Verdict { path: secret.paths.first().cloned(), ..verdict });
+                let verdict = match (secret.since, &secret.path) {
+                    (None, _) => {
+                        Verdict::doubt(format!("it reads the Secret {name}, which may be old"), Advice::WriterFirst)
+                    }
+                    (Some(since), Some(_)) if is_older(since.values_seconds) => older_than("values"),
+                    (Some(_), Some(_)) => Verdict::PROVEN,
+                    (Some(since), None) if is_older(since.sources_seconds) => older_than("references"),
+                    (Some(_), None) => continue,
+                };
+
+                verdicts.push(Verdict { path: secret.path.clone(), ..verdict });
             }
         }
 
@@ -182,8 +183,8 @@ impl WrittenSecrets {
 }
 
 impl Verdict {
-    /// For a Deployment with [`WRITER_LABEL`]. Its Secrets stay, and nothing updates them.
-    pub fn of_writer_without_pod() -> Self {
-        Self::new(State::Unknown, "it has no pod, so its Secrets may have old values", Advice::StartWriter)
+    /// For a Secret of ours whose writer has no pod, or no longer has its entry.
+    pub fn of_secret_without_writer() -> Self {
+        Self::new(State::Unknown, "no pod writes it, so it may have old values", Advice::StartWriter)
     }
 }

@@ -147,8 +147,9 @@ impl Api {
             return Ok(object);
         }
 
-        // A further line may be a diff of the values.
+        // A further line may be a diff of the values, and the error of a JSON parser quotes a character.
         let message = object["message"].as_str().and_then(|message| message.lines().next());
+        let message = message.map(|line| line.split(r#": "<secret contents redacted>""#).next().unwrap_or(line));
         let message = String::from_iter(message.unwrap_or(reply.status.as_str()).chars().take(MESSAGE_CHARS_MAX));
         Err(Failure {
             text: format!("The API server refuses the request: {}.", message.trim_end_matches('.')),

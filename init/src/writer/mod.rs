@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use references::line::REFERENCES_MAX;
 use references::pod::SECRETS_TO_WRITE;
-use references::summary::Written;
+use references::summary::{Since, Written};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::Signal;
@@ -30,7 +30,7 @@ pub(crate) use self::status::{Status, problem};
 use self::task::Outcome;
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
-use crate::secrets::write_files::{Errors, read_new_generation};
+use crate::secrets::write_files::{Errors, read_new_generation, unpack};
 use crate::variables::{self, invalid};
 
 /// Each has a connection to the API server.
@@ -39,7 +39,7 @@ const SECRETS_MAX: usize = REFERENCES_MAX;
 struct Slot {
     input: watch::Sender<Arc<Input>>,
     /// It is `None` until the task has seen the latest input.
-    result: Option<Result<i64, String>>,
+    result: Option<Result<Since, String>>,
 }
 
 /// Runs until SIGTERM. `path` is the sidecar's volume.
@@ -61,6 +61,7 @@ pub(crate) async fn run(path: &Path, mut sigterm: Signal) -> Result<(), ExitErro
     let mut published = None;
     loop {
         if let Some((name, files)) = read_new_generation(volume.fd(), &generation).map_err(unreadable)? {
+            let files = unpack(&files).map_err(unreadable)?;
             let errors = Errors::read(&files).ok_or_else(|| {
                 invalid("The sidecar does not prepare its files for Secrets. Upgrade the chart kubernetes-vault.")
             })?;
@@ -102,7 +103,7 @@ impl Slot {
         Written {
             name: name.to_owned(),
             sources: Vec::new(),
-            current_since_seconds: self.result.clone().and_then(Result::ok),
+            current: self.result.clone().and_then(Result::ok),
             // The Event has the remedy.
             failure: failure
                 .and_then(|text| text.split(". ").next())

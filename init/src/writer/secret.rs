@@ -2,6 +2,7 @@
 //!
 //! Must never happen: a write that changes nothing, or a write to a Secret of others that the user has not asked for.
 
+use references::summary::Since;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -9,6 +10,15 @@ use super::api::MANAGER;
 
 /// Each new set of values gets a higher number. So a writer can tell the work of another writer from an edit.
 const REVISION: &str = "kubernetes-vault/revision";
+
+/// The checksum of the entry's references, a space, and the Unix time since which the Secret has followed those.
+const SOURCES: &str = "kubernetes-vault/sources";
+
+/// That time is from the node's clock, before the write, and must not be too early.
+const CLOCK_ERROR_SECONDS: i64 = 60;
+
+/// `kubectl apply` repeats the values there, so an old password would stay in the Secret.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The keys of a Secret, with their values in base64.
 pub(super) type Data = Map<String, Value>;
@@ -23,6 +33,8 @@ pub(super) struct Definition {
     labels: Map<String, Value>,
     annotations: Map<String, Value>,
     take_over: bool,
+    /// It changes with the entry's references.
+    checksum: String,
 }
 
 pub(super) struct Secret {
@@ -48,14 +60,14 @@ impl Secret {
     }
 
     /// `found` is `null` if the Secret does not exist. Returns `None` if it is as it should be.
-    pub(super) fn decide(&mut self, data: &Data, found: &Value) -> Result<Option<Write>, String> {
+    pub(super) fn decide(&mut self, data: &Data, found: &Value, now_seconds: i64) -> Result<Option<Write>, String> {
         let has_our_owner =
             owners(found).any(|one| one["kind"] == "ConfigMap" && one["name"] == *self.definition.owner);
         let has_data = found["data"].as_object() == Some(data);
         let is_repair = self.delivered == *data;
 
         if !found.is_null() {
-            self.check(found, has_our_owner)?;
+            self.check(found, has_our_owner, has_data)?;
         }
 
         // During a replacement of the pod, two writers have different certificates. The one with the newer values wins.
@@ -69,6 +81,10 @@ impl Secret {
         let mut annotations = self.definition.annotations.clone();
         let number = revision(found).max(revision(&self.last)).saturating_add((!has_data).into());
         annotations.insert(REVISION.to_owned(), number.to_string().into());
+
+        let since = self.sources_since(found).unwrap_or(now_seconds + CLOCK_ERROR_SECONDS);
+        annotations.insert(SOURCES.to_owned(), format!("{} {since}", self.definition.checksum).into());
+        annotations.insert(LAST_APPLIED.to_owned(), Value::Null);
 
         let data = changes(data, &found["data"], keys(&found["data"]));
         let [labels, annotations] = [("labels", &self.definition.labels), ("annotations", &annotations)]
@@ -88,13 +104,17 @@ impl Secret {
         Ok(Some(Write { body, needs_owner: !has_our_owner, is_repair }))
     }
 
-    fn check(&self, found: &Value, has_our_owner: bool) -> Result<(), String> {
+    fn check(&self, found: &Value, has_our_owner: bool, has_data: bool) -> Result<(), String> {
         // A restore from a backup drops the owner, and `kubectl replace` may also drop the annotation.
         let was_ours = revision(found) > 0 || found["metadata"]["uid"] == self.last["metadata"]["uid"];
         if !(has_our_owner || self.definition.take_over || was_ours && owners(found).next().is_none()) {
             return Err("A Secret with this name exists, and is not ours. To replace its values and its owner, add \
                         takeOver: true to its entry."
                 .to_owned());
+        }
+
+        if found["immutable"] == true && !has_data {
+            return Err("It is immutable. Delete the Secret, and it is created again.".to_owned());
         }
 
         let other_type = found["type"].as_str().filter(|other| *other != self.definition.r#type);
@@ -106,17 +126,27 @@ impl Secret {
         })
     }
 
-    /// `object` has these values now. Returns since when, in Unix seconds on the API server's clock.
-    pub(super) fn record(&mut self, data: &Data, object: Value) -> i64 {
+    fn sources_since(&self, object: &Value) -> Option<i64> {
+        object["metadata"]["annotations"][SOURCES]
+            .as_str()?
+            .strip_prefix(&self.definition.checksum)?
+            .trim()
+            .parse()
+            .ok()
+    }
+
+    /// `object` has these values now.
+    pub(super) fn record(&mut self, data: &Data, object: Value) -> Since {
         let writers =
             managers(&object).filter(|one| one["manager"] == MANAGER || one["fieldsV1"]["f:data"].is_object());
         let times = writers.filter_map(|one| one["time"].as_str()?.parse::<jiff::Timestamp>().ok());
         // Without the times, each reader may have older values.
-        let since = times.max().map_or(i64::MAX, jiff::Timestamp::as_second);
+        let values_seconds = times.max().map_or(i64::MAX, jiff::Timestamp::as_second);
+        let sources_seconds = self.sources_since(&object).unwrap_or(i64::MAX).min(values_seconds);
 
         self.delivered.clone_from(data);
         self.last = object;
-        since
+        Since { values_seconds, sources_seconds }
     }
 }
 

@@ -34,7 +34,7 @@ impl Status {
 /// For the readiness probe, so that `helm --wait` succeeds only once all Secrets are written.
 pub(crate) fn problem(volume: &Path) -> Option<String> {
     let Some(status) = Status::read(volume) else { return Some("No Secret is written yet.".to_owned()) };
-    let behind = status.secrets.into_iter().filter(|secret| secret.current_since_seconds.is_none());
+    let behind = status.secrets.into_iter().filter(|secret| secret.current.is_none());
     let names = Vec::from_iter(behind.map(|secret| secret.name));
 
     (!names.is_empty()).then(|| format!("These Secrets are not up to date: {}.", names.join(", ")))

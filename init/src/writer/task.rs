@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use references::summary::Since;
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
@@ -10,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use super::api::{Api, Failure};
 use super::input::Input;
 use super::secret::{Data, Secret};
-use crate::log;
+use crate::{clock, log};
 
 /// The time between two looks at the Secret. It doubles while one follows the other, up to the longest.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -37,7 +38,7 @@ pub(super) struct Outcome {
     pub(super) name: String,
     pub(super) input: Arc<Input>,
     /// Since when the Secret has the values of that input, or why it lacks them.
-    pub(super) result: Result<i64, String>,
+    pub(super) result: Result<Since, String>,
 }
 
 struct Task {
@@ -86,7 +87,7 @@ pub(super) async fn run(secret: Secret, mut inputs: watch::Receiver<Arc<Input>>,
 
 impl Task {
     /// Leaves its connection in `api`, for the watch.
-    async fn look(&mut self, data: &Data, api: &mut Option<Api>) -> Result<i64, Failure> {
+    async fn look(&mut self, data: &Data, api: &mut Option<Api>) -> Result<Since, Failure> {
         let api = api.insert(Api::open()?);
 
         for _ in 0..CONFLICTS_MAX {
@@ -99,10 +100,12 @@ impl Task {
         Err(CONTESTED.to_owned().into())
     }
 
-    async fn update(&mut self, data: &Data, api: &mut Api) -> Result<i64, Failure> {
+    async fn update(&mut self, data: &Data, api: &mut Api) -> Result<Since, Failure> {
         let name = self.secret.name.clone();
         let found = api.secret(&name).await?;
-        let Some(mut write) = self.secret.decide(data, &found)? else { return Ok(self.secret.record(data, found)) };
+        let Some(mut write) = self.secret.decide(data, &found, clock::now().as_second())? else {
+            return Ok(self.secret.record(data, found));
+        };
 
         if write.needs_owner {
             let owner = &self.secret.definition.owner;

@@ -20,6 +20,11 @@ const WRITE: &str = "vault kv put secret/shop/odd 'a b=CANARY' && vault kv put s
 
 pub(super) async fn bad_entries(bed: &Testbed) -> Result<()> {
     let half = "vault:secret/shop/half#key";
+    let two_certificates = json!({
+        "tls.crt": "vault:pki/issue/web?common_name=a#certificate",
+        "tls.key": "vault:pki/issue/web?common_name=b#private_key",
+    });
+    let not_json = json!({"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "vault:secret/shop/web#PASSWORD"}});
     let cases = [
         ("typo", json!({"data": {"a": "vault:secret/shop/web#PASWORD", "b": "text"}}), "no such key"),
         ("invalid", json!({"data": {"a": "${vault:secret/shop/web#PASSWORD encode=rot13}"}}), "encoding is unknown"),
@@ -29,6 +34,8 @@ pub(super) async fn bad_entries(bed: &Testbed) -> Result<()> {
         ("empty", json!({"from": "secret/shop/absent-too optional"}), "would have no key"),
         ("lease", json!({"from": "pki/issue/web?common_name=a format=tls"}), "has a lease"),
         ("large", json!({"data": {"a": half, "b": half}}), "more than 1 MiB"),
+        ("two-keys", json!({"data": two_certificates}), "does not fit the certificate"),
+        ("not-json", not_json, "data[.dockerconfigjson]: Invalid value."),
         ("odd-key", json!({"from": "secret/shop/odd"}), "data[a b]"),
         ("no-keys", json!({"from": "secret/shop/web", "type": "kubernetes.io/tls"}), "data[tls.crt]: Required value"),
         ("of-others", json!({"from": "secret/shop/web"}), "takeOver: true"),
@@ -101,13 +108,21 @@ const OF_OPERATOR: &str = r#"kubectl -n shop create configmap operator &&
     jq --arg uid "$(kubectl -n shop get configmap operator -o jsonpath={.metadata.uid})" \
       '.metadata.ownerReferences = [{apiVersion: "v1", kind: "ConfigMap", name: "operator", uid: $uid}]' | kubectl create -f -"#;
 
+const FAILING_INSTALL: &str = "helm install secrets charts/kubernetes-vault-secrets -n shop --values secrets.yaml \
+    --set secrets.typo.from=secret/shop/typo --rollback-on-failure --timeout 15s";
+
 pub(super) async fn other_writers(bed: &Testbed) -> Result<()> {
     with_values(bed, async |shell| {
         shell.one(&format!("{ADD_PKI} && {OF_OPERATOR}")).await?;
         let uid = field(shell, "web", ".metadata.uid").await?;
 
+        // One bad entry makes Helm take the release back.
+        add_values(shell, &json!({"secrets": {"web": {"takeOver": true}}})).await?;
+        shell.one(&format!("! {FAILING_INSTALL}")).await?;
+        shell.one("kubectl -n shop wait --for=delete pod --all && kubectl -n shop get configmap vault-secret-web").await?;
+
         let tls = json!({"type": "kubernetes.io/tls", "from": "pki/issue/web?common_name=a format=tls"});
-        add_values(shell, &json!({"secrets": {"web": {"takeOver": true}, "tls": tls}})).await?;
+        add_values(shell, &json!({"secrets": {"tls": tls}})).await?;
         install(shell).await?;
 
         shell.one("kubectl -n shop delete configmap operator --cascade=foreground").await?;

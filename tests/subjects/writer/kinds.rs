@@ -101,11 +101,11 @@ async fn check_changes(shell: &Shell, postgres: &Postgres) -> Result<()> {
 
     shell.one("kubectl -n shop label secret repository of-others=stays").await?;
     delete_value_in(shell, "secrets.yaml", "/secrets/repository", "labels").await?;
+    add_values(shell, &json!({"secrets": {"web": {"keep": true}}})).await?;
     install(shell).await?;
     wait_for(shell, "repository", ".metadata.labels", r#"{"of-others":"stays"}"#).await?;
 
-    shell
-        .one("kubectl -n shop delete configmap vault-secret-web --cascade=orphan && helm -n shop uninstall secrets")
-        .await?;
-    wait_until_printed(shell, "echo \"<$(kubectl -n shop get secrets -o name)>\"", "<secret/web>").await
+    shell.one("helm -n shop uninstall secrets").await?;
+    wait_until_printed(shell, "echo \"<$(kubectl -n shop get secrets -o name)>\"", "<secret/web>").await?;
+    wait_until_printed(shell, "kubernetes-vault secrets -n shop --prove", "Secret/web ... no pod writes it").await
 }

@@ -116,7 +116,7 @@ impl Command<'_> {
 
     /// Vault is asked last, so a change during the round cannot make an old pod look current.
     async fn of_cluster(&self, cluster: &Cluster) -> Result<Report, Error> {
-        let Pods { ours: mut pods, readers, mut unchecked, stopped_writers, has_seen_pod } =
+        let Pods { ours: mut pods, readers, mut unchecked, without_writer, has_seen_pod } =
             Pods::list(cluster, self.flags).await?;
         cluster.read_logs(&mut pods, &self.selection).await;
 
@@ -145,8 +145,8 @@ impl Command<'_> {
         for reader in &readers {
             add(&reader.name, &reader.workload, true, written.of_reader(reader));
         }
-        for deployment in &stopped_writers {
-            rows.add(deployment, None, Verdict::of_writer_without_pod());
+        for secret in &without_writer {
+            rows.add(secret, None, Verdict::of_secret_without_writer());
         }
 
         unchecked.retain(|workload, objects| objects.iter().any(|object| !written.has(&workload.namespace, object)));

@@ -1,4 +1,5 @@
-//! A pod that writes the Kubernetes Secret `db`, which has had its values since second 500, and pods that read it.
+//! A pod that writes the Kubernetes Secret `db`, which has had its values since second 500 and its references since
+//! second 300, and pods that read it.
 
 use super::*;
 use crate::{Reader, SecretPath, WrittenSecrets};
@@ -15,7 +16,7 @@ fn writer() -> Value {
 }
 
 fn current() -> Value {
-    json!({"name": "db", "sources": [0], "currentSinceSeconds": 500})
+    json!({"name": "db", "sources": [0], "current": {"valuesSeconds": 500, "sourcesSeconds": 300}})
 }
 
 fn reader(created: i64, mut spec: Value) -> Reader {
@@ -54,12 +55,15 @@ fn secret_that_may_be_old_is_named_with_its_readers() {
     };
     let mut without_node = changed("/spec/nodeName", json!(""));
     without_node["status"] = json!({});
+    let mut ending = changed("/status/containerStatuses/0/state", json!({"terminated": {}}));
+    ending["metadata"]["deletionTimestamp"] = json!(time(900));
 
     for (pod, version, written, state) in [
         (writer(), 1, current(), Outdated),
         (writer(), 2, json!({"name": "db", "sources": [0]}), Unknown),
         (writer(), 2, json!({"name": "db", "sources": [0], "failure": "It is not ours"}), Failing),
         (changed("/status/containerStatuses/0/state", json!({"waiting": {}})), 2, current(), Unknown),
+        (ending, 2, current(), Unknown),
         (without_node, 2, current(), Unknown),
     ] {
         let [of_writer, of_reader] =
@@ -89,11 +93,16 @@ fn reader_must_be_younger_than_the_values() {
 }
 
 #[test]
-fn only_an_invalid_reference_counts_for_another_path() {
-    let failing = json!({"name": "db", "sources": [0], "failure": "It is not ours"});
-    assert_eq!(judged(&writer(), 2, &failing, "secret/other", &with_env_from(1)), [None, None]);
+fn earlier_references_may_have_had_any_path() {
+    let failing = json!({"name": "db", "sources": [0], "failure": "There is no such secret"});
 
-    let invalid = json!({"name": "db", "failure": "The reference is invalid"});
-    let verdicts = judged(&writer(), 2, &invalid, "secret/other", &with_env_from(900));
-    assert_eq!(verdicts.map(|verdict| verdict.unwrap().state), [Failing, Unproven]);
+    for (written, created, expected) in [
+        (current(), 301, [None, None]),
+        (current(), 300, [None, Some(Unproven)]),
+        (failing, 900, [Some(Failing), Some(Unproven)]),
+    ] {
+        let verdicts = judged(&writer(), 2, &written, "secret/other", &with_env_from(created));
+
+        assert_eq!(verdicts.map(|verdict| Some(verdict?.state)), expected, "{written} {created}");
+    }
 }

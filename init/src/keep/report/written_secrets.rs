@@ -2,6 +2,8 @@
 //!
 //! Must never happen: a summary with a new version of a source, in which its Secret counts as current too early.
 
+use std::collections::BTreeSet;
+
 use references::summary::Written;
 
 use crate::secrets::write_files::Volumes;
@@ -23,9 +25,13 @@ impl WrittenSecrets {
         // A version starts with the generation of the files.
         let has_seen_files = volumes.version(false).is_ok_and(|version| version.starts_with(&status.generation));
 
+        let entries = volumes.plan.entries_by_secret();
+        let sources =
+            |name: &str| BTreeSet::from_iter(entries.get(name).into_iter().flatten().map(|entry| entry.source));
+
         let describe = |secret: &Written| Written {
-            sources: volumes.plan.sources_of_secret(&secret.name),
-            current_since_seconds: secret.current_since_seconds.filter(|_| has_seen_files),
+            sources: Vec::from_iter(sources(&secret.name)),
+            current: secret.current.filter(|_| has_seen_files),
             ..secret.clone()
         };
         status.secrets.iter().map(describe).collect()

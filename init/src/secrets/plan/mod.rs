@@ -105,8 +105,10 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
     if get("SECRET_RESOLVE").is_some() {
         plan.add_objects(objects.as_ref(), get)?;
     }
-    if command == Command::Init {
-        plan.check_certificates()?;
+    if plan.writes_secrets {
+        plan.check_certificates_of_secrets();
+    } else if command == Command::Init {
+        plan.check_certificates(&plan.entries)?;
     }
     plan.variable_places = VariablePlaces::find(&plan, &texts, get)?;
 
@@ -198,9 +200,9 @@ impl Plan {
     }
 
     /// Each request issues a certificate with a key of its own.
-    fn check_certificates(&self) -> Result<(), ExitError> {
+    fn check_certificates<'a>(&self, entries: impl IntoIterator<Item = &'a Entry>) -> Result<(), ExitError> {
         let mut issued = Issued::default();
-        for entry in &self.entries {
+        for entry in entries {
             issued.add(&self.sources[entry.source], entry.key.as_deref());
         }
 
@@ -251,16 +253,30 @@ impl Plan {
             })
     }
 
-    /// Returns the sources of a Kubernetes Secret, or none if they are not all known.
-    pub(crate) fn sources_of_secret(&self, name: &str) -> Vec<usize> {
-        let templates = self.resolved.iter().flat_map(|resolved| &resolved.templates);
-        let parts = templates.filter(|template| template.destination.secret() == name).flat_map(Template::parts);
-        let files = self.entries.iter().filter(
-            |entry| matches!(&entry.target, Target::File(path) | Target::Directory(path) if secret_of(path) == name),
-        );
+    /// With WRITES_SECRETS, returns the entries of each Kubernetes Secret.
+    pub(crate) fn entries_by_secret(&self) -> BTreeMap<&str, Vec<&Entry>> {
+        let mut all: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
+        for entry in &self.entries {
+            if let Target::File(path) | Target::Directory(path) = &entry.target {
+                all.entry(secret_of(path)).or_default().push(entry);
+            }
+        }
 
-        let sources = parts.map(|number| &self.entries[number]).chain(files).map(|entry| entry.source);
-        Vec::from_iter(BTreeSet::from_iter(sources.filter(|_| !self.invalid_secrets.contains_key(name))))
+        for template in self.resolved.iter().flat_map(|resolved| &resolved.templates) {
+            all.entry(template.destination.secret())
+                .or_default()
+                .extend(template.parts().map(|part| &self.entries[part]));
+        }
+
+        all
+    }
+
+    fn check_certificates_of_secrets(&mut self) {
+        let by_secret = self.entries_by_secret().into_iter();
+        let errors = by_secret
+            .filter_map(|(name, entries)| Some((name.to_owned(), self.check_certificates(entries).err()?.what)));
+
+        self.invalid_secrets.extend(Vec::from_iter(errors));
     }
 
     fn find_usages(&self, readers: &Readers) -> Vec<Usage> {

@@ -11,10 +11,7 @@ use crate::secrets::plan::Plan;
 use crate::secrets::tree::{File, Tree};
 
 /// The name of a Secret has no `_`.
-pub(super) const ERRORS_FILE: &str = "_errors.json";
-
-/// The file counts towards the limit of its volume. This is enough for a long message about each reference.
-pub(super) const ERRORS_BYTES_MAX: usize = 1 << 20;
+const ERRORS_FILE: &str = "_errors.json";
 
 /// An empty message means that Vault has not been asked yet.
 #[derive(Default, Serialize, Deserialize)]

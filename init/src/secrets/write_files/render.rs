@@ -9,7 +9,7 @@ use references::place::{Place, Refusal, Removed};
 
 use super::convert::{Content, comparable, contents};
 use super::env_file;
-use super::errors::{ERRORS_BYTES_MAX, Errors};
+use super::errors::Errors;
 use super::variable_files::{Fallback, VariableFiles};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::certificates::KEY_FILE;
@@ -21,9 +21,12 @@ use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
 
+/// A pod that writes Secrets needs this much of a volume for the errors, and for the paths in its bundle.
+const BUNDLE_RESERVE: usize = 2 << 20;
+
 const HAS_LEASE: &str = "it has a lease, which would end with this pod while others still use the Secret. Give each \
                          pod that needs it the label and its own reference. For a certificate, turn off generate_lease in \
-                         the PKI role";
+                         the PKI role, and restart this pod";
 
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
@@ -53,9 +56,8 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
     let mut output = Output::new(plan);
     let earlier = Errors::of(plan, &current.files);
     if plan.writes_secrets {
-        // The file of the errors counts towards the limits.
-        output.errors.write(&mut output.trees.files);
-        output.bytes = ERRORS_BYTES_MAX;
+        output.bytes = BUNDLE_RESERVE;
+        output.errors.secrets.clone_from(&plan.invalid_secrets);
     }
 
     for (index, entry) in plan.entries.iter().enumerate() {
@@ -346,19 +348,7 @@ impl<'a> Output<'a> {
 
     /// Repeats the texts among the files, so that all keys of a Kubernetes Secret change in one step.
     fn complete_secrets(&mut self) {
-        for (name, message) in &self.plan.invalid_secrets {
-            self.errors.add_secret(name, message);
-        }
-
-        for (path, file) in self.trees.copies.iter().flatten() {
-            if self.trees.files.len() < FILES_MAX {
-                self.trees.files.insert(path.clone(), file.clone());
-            } else {
-                let message = format!("All Secrets have more than {FILES_MAX} keys. Move some to another release.");
-                self.errors.add_secret(secret_of(path), &message);
-            }
-        }
-
+        self.trees.files.extend(self.trees.copies.iter().flatten().map(|(path, file)| (path.clone(), file.clone())));
         self.errors.write(&mut self.trees.files);
     }
 

@@ -11,9 +11,10 @@ use references::line::Target;
 use rustix::fs::{StatVfsMountFlags, fstatvfs};
 use zeroize::Zeroizing;
 
+use super::bundle::{pack, unpack};
 use super::convert::comparable;
 use super::env_file;
-use super::errors::{ERRORS_FILE, Errors};
+use super::errors::Errors;
 use super::generations::Generations;
 use super::places;
 use super::render::{Trees, edit_name, is_rendered, part_name, render};
@@ -142,7 +143,7 @@ impl Volumes {
             }
         }
 
-        if let Err(failure) = write(&changed) {
+        if let Err(failure) = write(&changed, self.plan.writes_secrets) {
             if let Err(second) = self.for_each(Generations::repair) {
                 log::error(&second.what);
             }
@@ -235,16 +236,24 @@ impl Volumes {
     }
 
     fn read(&self) -> Result<Trees, ExitError> {
-        let read = |directory: &Option<Directory>| {
-            directory.as_ref().map_or_else(|| Ok(Tree::new()), |directory| apply(directory, Generations::read))
+        let read = |directory: &Directory| {
+            apply(directory, |generations| {
+                let tree = generations.read()?;
+                if self.plan.writes_secrets { unpack(&tree) } else { Ok(tree) }
+            })
         };
-        let copies = self.copies.iter().map(|directory| apply(directory, Generations::read));
-        Ok(Trees { files: read(&self.files)?, env: read(&self.env)?, copies: copies.collect::<Result<_, _>>()? })
+
+        let [files, env] = [&self.files, &self.env].map(|directory| directory.as_ref().map_or(Ok(Tree::new()), read));
+        Ok(Trees { files: files?, env: env?, copies: self.copies.iter().map(read).collect::<Result<_, _>>()? })
     }
 
     /// Reads the files with the values of one source. The copies are left out, because they only repeat those values.
     fn read_source(&self, source: usize) -> Result<Trees, ExitError> {
-        let mut files = BTreeSet::from_iter(self.plan.writes_secrets.then(|| ERRORS_FILE.to_owned()));
+        if self.plan.writes_secrets {
+            return self.read();
+        }
+
+        let mut files = BTreeSet::new();
         let mut env = BTreeSet::new();
 
         for entry in self.entries_of(source) {
@@ -300,10 +309,13 @@ fn contents(tree: &Tree) -> impl Iterator<Item = (&String, &[u8])> {
 }
 
 /// Prepares all volumes before it changes one, because only preparing needs space.
-fn write(changed: &[Update]) -> Result<(), ExitError> {
+fn write(changed: &[Update], as_bundle: bool) -> Result<(), ExitError> {
     let mut prepared = Vec::new();
     for Update { directory, current, new } in changed {
-        prepared.push((directory, apply(directory, |generations| generations.prepare(new, current))?));
+        let prepare = |generations: Generations<'_>| {
+            if as_bundle { generations.prepare(&pack(new), &Tree::new()) } else { generations.prepare(new, current) }
+        };
+        prepared.push((directory, apply(directory, prepare)?));
     }
     prepared.iter().try_for_each(|(directory, new)| apply(directory, |generations| generations.activate(new)))
 }

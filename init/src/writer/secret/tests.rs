@@ -1,8 +1,7 @@
 use super::*;
 
 fn secret(take_over: bool) -> Secret {
-    let definition =
-        json!({"type": "Opaque", "owner": "of-web", "labels": {"a": "b"}, "annotations": {}, "takeOver": take_over});
+    let definition = json!({"type": "Opaque", "owner": "of-web", "labels": {"a": "b"}, "annotations": {}, "takeOver": take_over, "checksum": "ab"});
 
     Secret::new("web".to_owned(), serde_json::from_value(definition).unwrap())
 }
@@ -13,13 +12,13 @@ fn data(value: &str) -> Data {
 
 fn ours(value: &str, revision: u64) -> Value {
     json!({"type": "Opaque", "data": data(value), "metadata": {
-        "uid": "1", "resourceVersion": "7", "labels": {"a": "b"}, "annotations": {REVISION: revision.to_string()},
+        "uid": "1", "resourceVersion": "7", "labels": {"a": "b"}, "annotations": {REVISION: revision.to_string(), SOURCES: "ab 5"},
         "ownerReferences": [{"kind": "ConfigMap", "name": "of-web"}],
     }})
 }
 
 fn patch(secret: &mut Secret, value: &str, found: &Value) -> Result<Option<Value>, String> {
-    Ok(secret.decide(&data(value), found)?.map(|write| write.body))
+    Ok(secret.decide(&data(value), found, 100)?.map(|write| write.body))
 }
 
 /// It has written the value `old` as revision 3.
@@ -46,6 +45,16 @@ fn edit_is_undone_in_one_write() {
     assert_eq!(patch["data"], json!({"key": "old", "added": null}));
     assert_eq!(patch["metadata"]["annotations"], json!({REVISION: "4"}));
     assert_eq!(patch["metadata"]["resourceVersion"], "7");
+}
+
+#[test]
+fn other_references_get_a_new_time_and_kubectls_copy_goes() {
+    let mut found = ours("old", 3);
+    found["metadata"]["annotations"][SOURCES] = json!("cd 5");
+    found["metadata"]["annotations"][LAST_APPLIED] = json!("an old password");
+    let patch = patch(&mut secret(false), "old", &found).unwrap().unwrap();
+
+    assert_eq!(patch["metadata"]["annotations"], json!({SOURCES: "ab 160", LAST_APPLIED: null}));
 }
 
 #[test]
@@ -85,8 +94,8 @@ fn secret_of_others_needs_take_over() {
         let found =
             json!({"type": "Opaque", "metadata": {"uid": "2", "ownerReferences": owners, "annotations": annotations}});
 
-        assert_eq!(secret(false).decide(&data("a"), &found).is_ok(), is_ours, "{found}");
-        assert!(secret(true).decide(&data("a"), &found).unwrap().unwrap().needs_owner);
+        assert_eq!(secret(false).decide(&data("a"), &found, 100).is_ok(), is_ours, "{found}");
+        assert!(secret(true).decide(&data("a"), &found, 100).unwrap().unwrap().needs_owner);
     }
 }
 
@@ -94,9 +103,9 @@ fn secret_of_others_needs_take_over() {
 fn values_date_from_their_last_writer() {
     let manager = |name: &str, field: &str, second: u8| json!({"manager": name, "fieldsV1": {field: {}}, "time": format!("1970-01-01T00:00:{second}Z")});
     let mut object = ours("old", 3);
-    assert_eq!(running().record(&data("old"), object.clone()), i64::MAX);
+    assert_eq!(running().record(&data("old"), object.clone()).values_seconds, i64::MAX);
 
     object["metadata"]["managedFields"] =
         json!([manager(MANAGER, "f:type", 10), manager("editor", "f:data", 20), manager("labeller", "f:metadata", 30)]);
-    assert_eq!(running().record(&data("old"), object), 20);
+    assert_eq!(running().record(&data("old"), object), Since { values_seconds: 20, sources_seconds: 5 });
 }

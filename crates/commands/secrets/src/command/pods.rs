@@ -14,8 +14,8 @@ pub(super) struct Pods {
     pub(super) readers: Vec<Reader>,
     /// The objects in which a reference would stay text, for each workload.
     pub(super) unchecked: BTreeMap<Name, BTreeSet<String>>,
-    /// The Deployments that write Secrets, and have no pod. Only a proof needs them.
-    pub(super) stopped_writers: Vec<Name>,
+    /// The Secrets of ours that no pod writes. Only a proof needs them.
+    pub(super) without_writer: Vec<Name>,
     pub(super) has_seen_pod: bool,
 }
 
@@ -32,9 +32,9 @@ impl Pods {
 
         let mut writers = if flags.selector.is_some() { cluster.writers().await? } else { Vec::new() };
         if flags.prove {
-            let running = BTreeSet::from_iter(pods.ours.iter().chain(&writers).map(|pod| &pod.workload));
-            pods.stopped_writers = cluster.writer_deployments().await?;
-            pods.stopped_writers.retain(|deployment| !running.contains(deployment));
+            let all = Vec::from_iter(pods.ours.iter().chain(&writers));
+            pods.without_writer = cluster.written_secrets().await?;
+            pods.without_writer.retain(|secret| !all.iter().any(|pod| pod.writes(&secret.namespace, &secret.name)));
         }
 
         writers.retain(|writer| {
