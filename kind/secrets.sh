@@ -11,6 +11,16 @@ in_node() {
     docker exec "$(our_clusters)-control-plane" "$@"
 }
 
+# Once the kubelet has pulled an image with a login, it demands one under each name of that image. So this is a new one.
+load_private_image() {
+    install -D /bin/echo "$work/private/bin/echo"
+    copy_libraries /bin/echo "$work/private"
+    tar -C "$work/private" -cf - . | docker import --change 'ENV PATH=/bin' - "$1"
+    docker save --output "$work/private.tar" "$1"
+    docker image rm "$1"
+    "$KIND_DIR/load" "$work/private.tar"
+}
+
 # Runs this machine's registry on the first node, with one image that needs a login.
 start_registry() {
     local node image=$REGISTRY_ADDRESS/private:1
@@ -22,10 +32,11 @@ start_registry() {
     printf '%s\n' 'version: 0.1' 'storage: {inmemory: {}}' "http: {addr: '$REGISTRY_ADDRESS'}" \
         'auth: {htpasswd: {realm: test, path: /registry/users}}' >"$work/registry/config.yml"
 
+    load_private_image "$image"
     docker cp "$work/registry" "$node:/registry"
     in_node systemd-run --unit=registry /registry/docker-registry serve /registry/config.yml
-    await private in_node ctr --namespace k8s.io images push --local --plain-http --user "robot:$REGISTRY_PASSWORD" \
-        "$image" docker.io/library/busybox:1.37
+    await "listening on" in_node journalctl --unit=registry
+    in_node ctr --namespace k8s.io images push --local --plain-http --user "robot:$REGISTRY_PASSWORD" "$image"
 }
 
 install_writer() {

@@ -9,6 +9,12 @@
   {{- fail "With serviceAccount.name: default, most pods of the namespace could change the Secrets. Choose another name" -}}
 {{- end -}}
 
+{{- /* Linux starts no program with a variable of 128 KiB. */ -}}
+{{- $definitions := toJson $plan.definitions | replace "$" "\\u0024" -}}
+{{- if gt (max (len $definitions) (join "\n" $plan.lines | len)) 120000 -}}
+  {{- fail "The names, labels and annotations of all entries, or their paths, have more than 120 kB. Move some entries to another release" -}}
+{{- end -}}
+
 {{- $login := print "pod.boostport.com/vault-" (empty .Values.role | ternary "approle" "role") -}}
 {{- $role := .Values.role | default .Values.approle -}}
 {{- $labels := include "kubernetes-vault-secrets.labels" . | fromYaml -}}
@@ -70,7 +76,7 @@ spec:
             - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
             {{- /* Neither the kubelet nor the admission policy then finds a $ to expand. */}}
             - name: SECRETS_TO_WRITE
-              value: {{ toJson $plan.definitions | replace "$" "\\u0024" | toJson }}
+              value: {{ toJson $definitions }}
           readinessProbe:
             exec: {command: [/kubernetes-vault-init, ready, --written]}
             periodSeconds: 5

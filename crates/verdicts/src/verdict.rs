@@ -211,10 +211,12 @@ impl Advice {
                 "kubectl describe pod has the cause and the remedy. Until then, the Secret keeps its last values."
             }
             Self::StartWriter => {
-                "Start its writer. If the Secret has no entry any more, delete the ConfigMap vault-secret-NAME, which also deletes the Secret unless you add --cascade=orphan."
+                "Start its writer, or give it an entry again. To remove the Secret instead, first replace each pod that reads it, and then delete the ConfigMap vault-secret-NAME."
             }
             Self::AwaitWriter => "Try again in a few seconds.",
-            Self::WriterFirst => "Follow the advice for the pod that writes this Secret. Then restart these pods.",
+            Self::WriterFirst => {
+                "Follow the advice for that Secret, or for the pod that writes it. Then restart these pods."
+            }
             Self::AwaitRenewal => {
                 "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."
             }

@@ -138,14 +138,27 @@ impl Reader {
 impl WrittenSecrets {
     /// `verdicts` are those of the pod.
     pub fn add(&mut self, pod: &Pod, selection: &Selection, verdicts: &[Verdict]) {
+        let is_running = pod.writer.as_ref().is_some_and(|writer| writer.is_running);
+        // The failure of one Secret says nothing about another.
+        let is_about_secret =
+            |verdict: &&Verdict| matches!(verdict.advice, Some(Advice::WriterLog | Advice::AwaitWriter));
+        let doubts =
+            Vec::from_iter(verdicts.iter().filter(|verdict| !verdict.is_proven() && !is_about_secret(verdict)));
+
         for (name, written, paths) in pod.written_secrets(selection) {
             let is_about_it = |verdict: &&Verdict| verdict.path.as_ref().is_none_or(|path| paths.contains(path));
-            let is_proven = verdicts.iter().filter(is_about_it).all(Verdict::is_proven);
+            let is_proven = is_running && !doubts.iter().any(is_about_it);
             let since = written.and_then(|written| written.current).filter(|_| is_proven);
 
             let key = (pod.name.namespace.clone(), name.to_owned());
             self.0.entry(key).or_default().push(JudgedSecret { path: paths.into_iter().next(), since });
         }
+    }
+
+    pub fn add_without_writer(&mut self, secret: &Name) {
+        let key = (secret.namespace.clone(), secret.name.clone());
+
+        self.0.entry(key).or_default().push(JudgedSecret { path: None, since: None });
     }
 
     /// `object` is `secret/NAME` or `configmap/NAME`.

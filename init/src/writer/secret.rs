@@ -11,11 +11,8 @@ use super::api::MANAGER;
 /// Each new set of values gets a higher number. So a writer can tell the work of another writer from an edit.
 const REVISION: &str = "kubernetes-vault/revision";
 
-/// The checksum of the entry's references, a space, and the Unix time since which the Secret has followed those.
+/// The checksum of the entry's references. The second write with those adds a space, and the time of the first.
 const SOURCES: &str = "kubernetes-vault/sources";
-
-/// That time is from the node's clock, before the write, and must not be too early.
-const CLOCK_ERROR_SECONDS: i64 = 60;
 
 /// `kubectl apply` repeats the values there, so an old password would stay in the Secret.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -60,7 +57,7 @@ impl Secret {
     }
 
     /// `found` is `null` if the Secret does not exist. Returns `None` if it is as it should be.
-    pub(super) fn decide(&mut self, data: &Data, found: &Value, now_seconds: i64) -> Result<Option<Write>, String> {
+    pub(super) fn decide(&mut self, data: &Data, found: &Value) -> Result<Option<Write>, String> {
         let has_our_owner =
             owners(found).any(|one| one["kind"] == "ConfigMap" && one["name"] == *self.definition.owner);
         let has_data = found["data"].as_object() == Some(data);
@@ -82,16 +79,20 @@ impl Secret {
         let number = revision(found).max(revision(&self.last)).saturating_add((!has_data).into());
         annotations.insert(REVISION.to_owned(), number.to_string().into());
 
-        let since = self.sources_since(found).unwrap_or(now_seconds + CLOCK_ERROR_SECONDS);
-        annotations.insert(SOURCES.to_owned(), format!("{} {since}", self.definition.checksum).into());
         annotations.insert(LAST_APPLIED.to_owned(), Value::Null);
 
         let data = changes(data, &found["data"], keys(&found["data"]));
-        let [labels, annotations] = [("labels", &self.definition.labels), ("annotations", &annotations)]
+        let [labels, mut annotations] = [("labels", &self.definition.labels), ("annotations", &annotations)]
             .map(|(field, wanted)| changes(wanted, &found["metadata"][field], our_keys(found, field)));
-        if has_our_owner && [&data, &labels, &annotations].iter().all(|changed| changed.is_empty()) {
+        annotations.remove(SOURCES);
+
+        let since = self.sources_since(if found.is_null() { &self.last } else { found });
+        if has_our_owner && since.is_some() && [&data, &labels, &annotations].iter().all(|changed| changed.is_empty()) {
             return Ok(None);
         }
+
+        let since = since.map_or_default(|seconds| format!(" {seconds}"));
+        annotations.insert(SOURCES.to_owned(), format!("{}{since}", self.definition.checksum).into());
 
         let mut metadata = json!({"name": self.name, "labels": labels, "annotations": annotations});
         if !found.is_null() {
@@ -126,28 +127,30 @@ impl Secret {
         })
     }
 
+    /// Returns `None` if the object follows other references.
     fn sources_since(&self, object: &Value) -> Option<i64> {
-        object["metadata"]["annotations"][SOURCES]
-            .as_str()?
-            .strip_prefix(&self.definition.checksum)?
-            .trim()
-            .parse()
-            .ok()
+        let time = object["metadata"]["annotations"][SOURCES].as_str()?.strip_prefix(&self.definition.checksum)?;
+
+        Some(time.trim().parse().unwrap_or_else(|_| values_since(object)))
     }
 
     /// `object` has these values now.
     pub(super) fn record(&mut self, data: &Data, object: Value) -> Since {
-        let writers =
-            managers(&object).filter(|one| one["manager"] == MANAGER || one["fieldsV1"]["f:data"].is_object());
-        let times = writers.filter_map(|one| one["time"].as_str()?.parse::<jiff::Timestamp>().ok());
-        // Without the times, each reader may have older values.
-        let values_seconds = times.max().map_or(i64::MAX, jiff::Timestamp::as_second);
-        let sources_seconds = self.sources_since(&object).unwrap_or(i64::MAX).min(values_seconds);
+        let sources_seconds = self.sources_since(&object).unwrap_or(i64::MAX);
+        let since = Since { values_seconds: values_since(&object), sources_seconds };
 
         self.delivered.clone_from(data);
         self.last = object;
-        Since { values_seconds, sources_seconds }
+        since
     }
+}
+
+fn values_since(object: &Value) -> i64 {
+    let writers = managers(object).filter(|one| one["manager"] == MANAGER || one["fieldsV1"]["f:data"].is_object());
+    let times = writers.filter_map(|one| one["time"].as_str()?.parse::<jiff::Timestamp>().ok());
+
+    // Without the times, each reader may have older values.
+    times.max().map_or(i64::MAX, jiff::Timestamp::as_second)
 }
 
 /// Returns the part of a merge patch that gives `found` all of `wanted`, and takes the other `removable` keys away.

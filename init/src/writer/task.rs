@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use super::api::{Api, Failure};
 use super::input::Input;
 use super::secret::{Data, Secret};
-use crate::{clock, log};
+use crate::log;
 
 /// The time between two looks at the Secret. It doubles while one follows the other, up to the longest.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -103,7 +103,7 @@ impl Task {
     async fn update(&mut self, data: &Data, api: &mut Api) -> Result<Since, Failure> {
         let name = self.secret.name.clone();
         let found = api.secret(&name).await?;
-        let Some(mut write) = self.secret.decide(data, &found, clock::now().as_second())? else {
+        let Some(mut write) = self.secret.decide(data, &found)? else {
             return Ok(self.secret.record(data, found));
         };
 

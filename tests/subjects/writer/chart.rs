@@ -40,6 +40,7 @@ pub(super) fn refusals() -> Result<()> {
         (with(&json!({"data": {"a": "b ${vault:~/shop/web}"}})), "without a key"),
         (with(&json!({"from": "~/shop/web", "labels": {"a": "b c"}})), "not the value of a label"),
         (with(&json!({"from": "~/shop/web", "annotations": {"a": "${vault:~/shop/web#a}"}})), "would stay text"),
+        (with(&json!({"from": "~/shop/web", "annotations": {"a": "b".repeat(120_000)}})), "more than 120 kB"),
         (with(&json!({"from": "database/creds/web"})), "has a lease"),
         (with(&json!({"data": {"a": "b:${vault:aws/sts/web#key}"}})), "has a lease"),
         (with(&json!({"from": "~/shop/web", "type": "kubernetes.io/service-account-token"})), "cannot have the type"),

@@ -46,7 +46,7 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
         ensure!(field(shell, "web", ".metadata.resourceVersion").await? == version, "an equal Secret was written");
 
         shell.one("kubectl -n shop scale deployment/secrets-writer --replicas=0").await?;
-        wait_until_printed(shell, PROVE, "Secret/web 0/0 unknown - no pod writes it ... Not proven.").await
+        wait_until_printed(shell, PROVE, "Deployment/web 1/1 unproven - it reads the Secret web, which may be old Secret/web 0/0 unknown - no pod writes it ... Not proven.").await
     })
     .await
 }

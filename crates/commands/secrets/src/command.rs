@@ -137,6 +137,7 @@ impl Command<'_> {
         };
 
         let mut written = WrittenSecrets::default();
+        without_writer.iter().for_each(|secret| written.add_without_writer(secret));
         for pod in &pods {
             let verdicts = pod.verdicts(&self.selection, &answers, times);
             written.add(pod, &self.selection, &verdicts);

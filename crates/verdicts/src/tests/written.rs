@@ -106,3 +106,12 @@ fn earlier_references_may_have_had_any_path() {
         assert_eq!(verdicts.map(|verdict| Some(verdict?.state)), expected, "{written} {created}");
     }
 }
+
+#[test]
+fn failure_of_another_secret_leaves_the_reader_alone() {
+    let mut pod = writer();
+    pod["spec"]["containers"][0]["env"][0]["value"] = json!(r#"{"db": {}, "unwritten": {}}"#);
+    let verdicts = judged(&pod, 2, &current(), "secret/db", &with_env_from(900));
+
+    assert_eq!(verdicts.map(|verdict| verdict.unwrap().state), [Unknown, Current]);
+}

@@ -21,7 +21,8 @@ use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
 
-/// A pod that writes Secrets needs this much of a volume for the errors, and for the paths in its bundle.
+/// A pod that writes Secrets needs this much of a volume for the errors, the paths in its bundle, and the texts of
+/// its one ConfigMap.
 const BUNDLE_RESERVE: usize = 2 << 20;
 
 const HAS_LEASE: &str = "it has a lease, which would end with this pod while others still use the Secret. Give each \
@@ -60,7 +61,11 @@ pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees)
         output.errors.secrets.clone_from(&plan.invalid_secrets);
     }
 
-    for (index, entry) in plan.entries.iter().enumerate() {
+    let mut entries = Vec::from_iter(plan.entries.iter().enumerate());
+    // The new values come last, so that a limit stops the Secret that has grown.
+    entries.sort_by_key(|(_, entry)| plan.writes_secrets && answers.iter().any(|(source, _)| *source == entry.source));
+
+    for (index, entry) in entries {
         let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
         if let Some(message) = earlier.entries.get(&index).filter(|_| values.is_none()) {
             output.leave_out(index, message.clone());
@@ -317,7 +322,7 @@ impl<'a> Output<'a> {
         }
 
         let unchanged = self.trees.copies.iter().flat_map(Tree::values).chain(snapshot);
-        let bytes = unchanged.map(|file| file.content.len()).sum();
+        let bytes = if self.plan.writes_secrets { 0 } else { unchanged.map(|file| file.content.len()).sum() };
         self.count(bytes).map_err(|why| ExitError::new(Cause::Secret, format!("Cannot copy the objects: {why}.")))?;
 
         for container in &resolved.containers {
@@ -417,7 +422,12 @@ impl<'a> Output<'a> {
     }
 
     fn count(&mut self, bytes: usize) -> Result<(), String> {
-        self.bytes = within_limit(self.bytes, bytes)?;
+        self.bytes = within_limit(self.bytes, bytes).map_err(|why| {
+            let mebibytes = (TOTAL_BYTES_MAX - BUNDLE_RESERVE) >> 20;
+            let of_writer =
+                || format!("the Secrets have more than {mebibytes} MiB in all. Move some to another release");
+            if self.plan.writes_secrets { of_writer() } else { why }
+        })?;
         Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use references::line::Target;
@@ -35,6 +35,8 @@ pub(crate) struct Volumes {
     files: Option<Directory>,
     env: Option<Directory>,
     copies: Vec<Directory>,
+    /// What was last written as bundles. Otherwise each read of one source would unpack all of them.
+    bundled: Mutex<Option<Arc<Trees>>>,
 }
 
 /// Of the values of one source that the pod uses. It must not leave the pod: a weak password can be guessed from it.
@@ -73,7 +75,7 @@ impl Volumes {
 
         let copy_paths = plan.resolved.iter().flat_map(|resolved| &resolved.volumes);
         let copies = copy_paths.map(|path| open("the copy of a volume", path)).collect::<Result<_, _>>()?;
-        let volumes = Self { plan, files, env, copies };
+        let volumes = Self { plan, files, env, copies, bundled: Mutex::default() };
         for (index, directory) in volumes.directories().enumerate() {
             if volumes.directories().take(index).chain([credentials]).any(|other| directory.is_same(other)) {
                 let what = "CREDENTIALS_PATH, SECRETS_PATH and SECRET_ENV_PATH must be different directories.";
@@ -88,12 +90,12 @@ impl Volumes {
     /// Writes these sources, and takes all others from the current files. Returns whether a file has changed.
     pub(crate) fn update(&self, answers: &[(usize, &Values)]) -> Result<bool, ExitError> {
         let current = self.read()?;
-        self.replace(&current, &render(&self.plan, answers, &current)?)
+        self.replace(&current, render(&self.plan, answers, &current)?)
     }
 
     /// Writes all sources, and takes nothing from the current files.
     pub(crate) fn replace_all(&self, answers: &[(usize, &Values)]) -> Result<(), ExitError> {
-        self.replace(&self.read()?, &render(&self.plan, answers, &Trees::default())?).map(drop)
+        self.replace(&*self.read()?, render(&self.plan, answers, &Trees::default())?).map(drop)
     }
 
     /// For a pod that writes Kubernetes Secrets. An entry loses its files when it gets an error.
@@ -102,9 +104,9 @@ impl Volumes {
         let mut errors = Errors::of(&self.plan, &current.files);
         change(&mut errors);
 
-        let mut changed = current.clone();
+        let mut changed = Trees::clone(&current);
         errors.write(&mut changed.files);
-        self.replace(&current, &render(&self.plan, &[], &changed)?).map(drop)
+        self.replace(&current, render(&self.plan, &[], &changed)?).map(drop)
     }
 
     /// The kubelet reads the file of a container's variables only when it starts that container.
@@ -122,7 +124,7 @@ impl Volumes {
     /// Writes a copy again, with the current values. Returns whether a file has changed.
     pub(crate) fn apply_edit(&self, resolved: &Resolved, edit: Edit) -> Result<bool, ExitError> {
         let current = self.read()?;
-        let mut edited = current.clone();
+        let mut edited = Trees::clone(&current);
         edited.copies[edit.volume] = edit.files;
 
         let content = encode(edit.templates.iter());
@@ -132,17 +134,18 @@ impl Volumes {
             edited.env.insert(edit_name(edit.volume), File { mode: PRIVATE_MODE, content });
         }
 
-        self.replace(&current, &render(&self.plan, &[], &edited)?)
+        self.replace(&current, render(&self.plan, &[], &edited)?)
     }
 
-    fn replace(&self, current: &Trees, new: &Trees) -> Result<bool, ExitError> {
+    fn replace(&self, current: &Trees, new: Trees) -> Result<bool, ExitError> {
         let mut changed = Vec::new();
-        for ((directory, current), new) in self.directories().zip(self.trees(current)).zip(self.trees(new)) {
+        for ((directory, current), new) in self.directories().zip(self.trees(current)).zip(self.trees(&new)) {
             if !contents(current).eq(contents(new)) {
                 changed.push(Update { directory, current, new });
             }
         }
 
+        self.remember(None);
         if let Err(failure) = write(&changed, self.plan.writes_secrets) {
             if let Err(second) = self.for_each(Generations::repair) {
                 log::error(&second.what);
@@ -150,18 +153,24 @@ impl Volumes {
             return Err(failure);
         }
 
-        Ok(!changed.is_empty())
+        let has_changed = !changed.is_empty();
+        self.remember(self.plan.writes_secrets.then(|| Arc::new(new)));
+        Ok(has_changed)
+    }
+
+    fn remember(&self, trees: Option<Arc<Trees>>) {
+        *self.bundled.lock().unwrap_or_else(PoisonError::into_inner) = trees;
     }
 
     /// Returns those of each source.
     pub(crate) fn digests(&self) -> Result<Vec<Digests>, ExitError> {
-        let mut digests = places::digests(&self.plan, &self.read()?, None);
+        let mut digests = places::digests(&self.plan, &*self.read()?, None);
 
         Ok((0..self.plan.sources.len()).map(|source| digests.remove(&source).unwrap_or_default()).collect())
     }
 
     pub(crate) fn digests_of(&self, source: usize) -> Result<Digests, ExitError> {
-        Ok(self.digests_in(&self.read_source(source)?, source))
+        Ok(self.digests_in(&*self.read_source(source)?, source))
     }
 
     fn digests_in(&self, trees: &Trees, source: usize) -> Digests {
@@ -232,10 +241,15 @@ impl Volumes {
 
     /// Removes all secrets.
     pub(crate) fn clear(&self) -> Result<(), ExitError> {
+        self.remember(None);
         self.for_each(Generations::clear)
     }
 
-    fn read(&self) -> Result<Trees, ExitError> {
+    fn read(&self) -> Result<Arc<Trees>, ExitError> {
+        if let Some(trees) = &*self.bundled.lock().unwrap_or_else(PoisonError::into_inner) {
+            return Ok(Arc::clone(trees));
+        }
+
         let read = |directory: &Directory| {
             apply(directory, |generations| {
                 let tree = generations.read()?;
@@ -244,11 +258,12 @@ impl Volumes {
         };
 
         let [files, env] = [&self.files, &self.env].map(|directory| directory.as_ref().map_or(Ok(Tree::new()), read));
-        Ok(Trees { files: files?, env: env?, copies: self.copies.iter().map(read).collect::<Result<_, _>>()? })
+        let copies = self.copies.iter().map(read).collect::<Result<_, _>>()?;
+        Ok(Arc::new(Trees { files: files?, env: env?, copies }))
     }
 
     /// Reads the files with the values of one source. The copies are left out, because they only repeat those values.
-    fn read_source(&self, source: usize) -> Result<Trees, ExitError> {
+    fn read_source(&self, source: usize) -> Result<Arc<Trees>, ExitError> {
         if self.plan.writes_secrets {
             return self.read();
         }
@@ -268,11 +283,11 @@ impl Volumes {
             }
         }
 
-        Ok(Trees {
+        Ok(Arc::new(Trees {
             files: read_some(self.files.as_ref(), &files)?,
             env: read_some(self.env.as_ref(), &env)?,
             copies: Vec::new(),
-        })
+        }))
     }
 
     fn directories(&self) -> impl Iterator<Item = &Directory> {

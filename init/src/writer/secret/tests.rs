@@ -18,7 +18,7 @@ fn ours(value: &str, revision: u64) -> Value {
 }
 
 fn patch(secret: &mut Secret, value: &str, found: &Value) -> Result<Option<Value>, String> {
-    Ok(secret.decide(&data(value), found, 100)?.map(|write| write.body))
+    Ok(secret.decide(&data(value), found)?.map(|write| write.body))
 }
 
 /// It has written the value `old` as revision 3.
@@ -43,18 +43,28 @@ fn edit_is_undone_in_one_write() {
     let patch = patch(&mut running(), "old", &found).unwrap().unwrap();
 
     assert_eq!(patch["data"], json!({"key": "old", "added": null}));
-    assert_eq!(patch["metadata"]["annotations"], json!({REVISION: "4"}));
+    assert_eq!(patch["metadata"]["annotations"], json!({REVISION: "4", SOURCES: "ab 5"}));
     assert_eq!(patch["metadata"]["resourceVersion"], "7");
 }
 
 #[test]
-fn other_references_get_a_new_time_and_kubectls_copy_goes() {
+fn other_references_lose_the_time_and_kubectls_copy_goes() {
     let mut found = ours("old", 3);
     found["metadata"]["annotations"][SOURCES] = json!("cd 5");
     found["metadata"]["annotations"][LAST_APPLIED] = json!("an old password");
     let patch = patch(&mut secret(false), "old", &found).unwrap().unwrap();
 
-    assert_eq!(patch["metadata"]["annotations"], json!({SOURCES: "ab 160", LAST_APPLIED: null}));
+    assert_eq!(patch["metadata"]["annotations"], json!({SOURCES: "ab", LAST_APPLIED: null}));
+}
+
+#[test]
+fn next_write_keeps_the_time_of_the_references() {
+    let mut found = ours("old", 3);
+    found["metadata"]["annotations"][SOURCES] = json!("ab");
+    found["metadata"]["managedFields"] = json!([{"manager": MANAGER, "time": "1970-01-01T00:00:07Z"}]);
+
+    assert_eq!(patch(&mut running(), "old", &found), Ok(None));
+    assert_eq!(patch(&mut running(), "new", &found).unwrap().unwrap()["metadata"]["annotations"][SOURCES], "ab 7");
 }
 
 #[test]
@@ -94,8 +104,8 @@ fn secret_of_others_needs_take_over() {
         let found =
             json!({"type": "Opaque", "metadata": {"uid": "2", "ownerReferences": owners, "annotations": annotations}});
 
-        assert_eq!(secret(false).decide(&data("a"), &found, 100).is_ok(), is_ours, "{found}");
-        assert!(secret(true).decide(&data("a"), &found, 100).unwrap().unwrap().needs_owner);
+        assert_eq!(secret(false).decide(&data("a"), &found).is_ok(), is_ours, "{found}");
+        assert!(secret(true).decide(&data("a"), &found).unwrap().unwrap().needs_owner);
     }
 }
 
