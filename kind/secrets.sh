@@ -79,7 +79,8 @@ check_renewal() {
 
 check_pull() {
     local pod=(kubectl -n written run "--image=$REGISTRY_ADDRESS/private:1" --image-pull-policy=Always --restart=Never --command)
-    local on_node="\"nodeName\": \"$(our_clusters)-control-plane\""
+    local on_node
+    on_node="\"nodeName\": \"$(our_clusters)-control-plane\""
     start_registry >>"$log" 2>&1
 
     "${pod[@]}" refused --overrides="{\"spec\": {$on_node}}" -- echo pulled >>"$log"
