@@ -36,15 +36,27 @@
   {{- if not (regexMatch `^\.?[-\w][-.\w]*$` $key) -}}
     {{- fail (print $place ".data has the key " (quote $key) ". Use only letters, digits, -, _ and .") -}}
   {{- end -}}
-  {{- if or (regexMatch `(^|[^$])\$\{vault:[\w~][^#:$}\s]*/[^#:$}\s]*[ }]` $value) (regexMatch `^\s*vault:[A-Za-z~][^#\s]*/[^#\s]*\s*$` $value) -}}
+  {{- $unescaped := replace "$${vault:" "-" $value -}}
+  {{- if or (regexMatch `\$\{vault:[\w~][^#:$}\s]*/[^#:$}\s]*[ }]` $unescaped) (regexMatch `^\s*vault:[A-Za-z~][^#\s]*/[^#\s]*\s*$` $value) -}}
     {{- fail (print $place ".data." $key " has a reference without a key. Write vault:PATH#KEY, or ${vault:PATH#KEY} inside a text") -}}
   {{- end -}}
-  {{- $references = concat $references (regexFindAll `(^\s*|\$\{)vault:[^\s#}]+` $value -1) -}}
+  {{- if regexMatch `\$\{vault:[^}]*$` $unescaped -}}
+    {{- fail (print $place ".data." $key " has a reference without its closing }. Write ${vault:PATH#KEY}, or $${vault: for text") -}}
+  {{- end -}}
+  {{- range regexFindAll `^\s*vault:[^\s#]+/[^\s#]+#[^\n]+\s*$|\$\{vault:[^\s#}]+#[^}]+` $unescaped -1 -}}
+    {{- if not (regexMatch `(?i)^[^#]*#\S+(\s+(optional|(en|de)code=\w+))*\s*$` .) -}}
+      {{- fail (print $place ".data." $key " has an unknown option. Only optional, decode= and encode= can follow a key. Write a space in a reference as %20") -}}
+    {{- end -}}
+  {{- end -}}
+  {{- $references = concat $references (regexFindAll `(^\s*|\$\{)vault:[^\s#}]+` $unescaped -1) -}}
 {{- end -}}
 
-{{- /* The writer finds each other lease when it reads the secret. */ -}}
 {{- range $references -}}
   {{- $path := regexReplaceAll `^\s*(\$\{)?(vault:)?([^\s?]*).*` . "${3}" -}}
+  {{- if regexMatch `^/[^/]` $path -}}
+    {{- fail (print $place " reads " $path ". A path in Vault starts with its mount, so remove the first /") -}}
+  {{- end -}}
+  {{- /* The writer finds each other lease when it reads the secret. */ -}}
   {{- if and (regexMatch `/(creds|sts)/[\w.-]+$` $path) (not (regexMatch `^(~|secret|kv)/|/data/` $path)) -}}
     {{- fail (print $place " reads " $path ", which has a lease. The lease would end with the writer's pod, while others still use the Secret. Give each pod that needs it our label and its own reference, or use a static role. If this is a KV secret, start its path with ~/ or MOUNT/data/") -}}
   {{- end -}}

@@ -36,7 +36,14 @@ init/src/writer/input.rs.
 {{- range $name, $secret := .Values.secrets -}}
   {{- if not (kindIs "invalid" $secret) -}}
     {{- include "kubernetes-vault-secrets.check" (list $name $secret) -}}
+    {{- $stores := list -}}
+    {{- range $key, $value := $secret.data -}}
+      {{- if regexMatch `^vault:.* (format|encode)=pkcs12\b` (trim $value) -}}
+        {{- $stores = append $stores $key -}}
+      {{- end -}}
+    {{- end -}}
     {{- $_ := set $definitions $name (dict
+      "stores" $stores
       "type" ($secret.type | default "Opaque")
       "owner" (print "vault-secret-" $name)
       "labels" ($secret.labels | default dict)

@@ -17,6 +17,10 @@ rules:
       {{- end }}
     verbs: [get]
   - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kubernetes-vault-written-secrets]
+    verbs: [create, patch]
+  - apiGroups: [""]
     resources: [events]
     verbs: [create]
 ---

@@ -7,6 +7,7 @@ mod objects;
 mod refresh;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use http::header::CONTENT_TYPE;
@@ -14,10 +15,11 @@ use http::{Method, Request, Response, StatusCode};
 use kube::Client;
 use kube::client::Body;
 use references::encode;
+use references::pod::{WRITER_LABEL, WRITTEN_SECRETS};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use verdicts::{Name, OWNER_PREFIX, Pod, PodObject, WRITER_LABEL};
+use verdicts::{KnownSecret, Name, OWNER_PREFIX, Pod, PodObject};
 use zeroize::Zeroizing;
 
 pub use self::events::{PodEvent, WatchError};
@@ -77,26 +79,31 @@ impl Cluster {
         Ok(self.list_pods(&encode(WRITER_LABEL).to_string(), Pod::of).await?.0)
     }
 
-    /// Returns the Secrets that a writer has or had. The role `view` cannot list Secrets, so their owners stand for them.
-    pub async fn written_secrets(&self) -> Result<Vec<Name>, Error> {
-        let mut names = Vec::new();
+    pub async fn written_secrets(&self) -> Result<Vec<KnownSecret>, Error> {
+        let mut secrets: BTreeMap<Name, bool> = BTreeMap::new();
         let path = format!("/api/v1/{}configmaps?labelSelector={}", self.scope, encode(WRITER_LABEL));
-        let add = |owner: Value| {
-            let field = |name| owner["metadata"][name].as_str().unwrap_or_default();
+        let add = |object: Value| {
+            let field = |name| object["metadata"][name].as_str().unwrap_or_default();
             let secret = |name: &str| Name {
                 namespace: field("namespace").to_owned(),
                 kind: "Secret".to_owned(),
                 name: name.to_owned(),
             };
 
+            if field("name") == WRITTEN_SECRETS {
+                let names = object["data"].as_object().into_iter().flat_map(|data| data.keys());
+                names.for_each(|name| _ = secrets.entry(secret(name)).or_default());
+            }
+
             // The other ConfigMap of a release has its texts.
-            let is_owner = owner["data"]["purpose"].is_string();
-            names.extend(field("name").strip_prefix(OWNER_PREFIX).filter(|_| is_owner).map(secret));
+            let is_owner = object["data"]["purpose"].is_string();
+            secrets
+                .extend(field("name").strip_prefix(OWNER_PREFIX).filter(|_| is_owner).map(|name| (secret(name), true)));
             Ok(())
         };
 
         self.visit_pages(&path, add).await.map_err(|why| Error::List("configmaps", why))?;
-        Ok(names)
+        Ok(secrets.into_iter().map(|(name, has_owner)| KnownSecret { name, has_owner }).collect())
     }
 
     pub fn replace_client(&self, client: &Client) {

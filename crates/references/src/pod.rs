@@ -19,6 +19,13 @@ pub const SECRET_VARIABLES: [&str; 3] = ["SECRET_ENV", "SECRET_FILES", "SECRET_R
 /// The container that writes Kubernetes Secrets has this variable. It is a JSON object, with their names as its keys.
 pub const SECRETS_TO_WRITE: &str = "SECRETS_TO_WRITE";
 
+/// The pod of that container has this label, and so have the ConfigMaps that stand for its Secrets.
+pub const WRITER_LABEL: &str = "app.kubernetes.io/name=kubernetes-vault-secrets";
+
+/// The keys of this ConfigMap are the names of all Secrets that a writer has had in its namespace. It outlasts them,
+/// because a pod keeps its variables after their Secret is deleted.
+pub const WRITTEN_SECRETS: &str = "kubernetes-vault-written-secrets";
+
 pub struct PodView<'a> {
     pub annotations: &'a BTreeMap<String, String>,
     pub init_containers: Vec<ContainerView<'a>>,

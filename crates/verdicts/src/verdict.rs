@@ -130,6 +130,7 @@ pub enum Advice {
     StartWriter,
     AwaitWriter,
     WriterFirst,
+    RemovedSecret,
     AwaitRenewal,
     Starting,
     NoSummary,
@@ -211,11 +212,14 @@ impl Advice {
                 "kubectl describe pod has the cause and the remedy. Until then, the Secret keeps its last values."
             }
             Self::StartWriter => {
-                "Start its writer, or give it an entry again. To remove the Secret instead, first replace each pod that reads it, and then delete the ConfigMap vault-secret-NAME."
+                "Start its writer, or give it an entry again. To remove the Secret instead, delete the ConfigMap vault-secret-NAME."
             }
             Self::AwaitWriter => "Try again in a few seconds.",
             Self::WriterFirst => {
                 "Follow the advice for that Secret, or for the pod that writes it. Then restart these pods."
+            }
+            Self::RemovedSecret => {
+                "Replace these pods with pods that do not read that Secret. If another program writes it now, restart them, and then delete its name from the ConfigMap kubernetes-vault-written-secrets."
             }
             Self::AwaitRenewal => {
                 "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."

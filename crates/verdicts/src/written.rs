@@ -14,10 +14,7 @@ use crate::selection::{Selection, path_of};
 use crate::verdict::{Advice, State, Verdict};
 use crate::workloads::Name;
 
-/// The chart gives this label to the writer's pod, and to the ConfigMap that owns each Secret.
-pub const WRITER_LABEL: &str = "app.kubernetes.io/name=kubernetes-vault-secrets";
-
-/// The name of that ConfigMap has this before the name of its Secret.
+/// The ConfigMap that owns a Secret has this before the name of that Secret.
 pub const OWNER_PREFIX: &str = "vault-secret-";
 
 /// The container that writes the Secrets.
@@ -39,11 +36,18 @@ pub struct Reader {
 #[derive(Default)]
 pub struct WrittenSecrets(BTreeMap<(String, String), Vec<JudgedSecret>>);
 
+/// A Secret that a writer has or had. The role `view` cannot list Secrets, so this comes from ConfigMaps.
+pub struct KnownSecret {
+    pub name: Name,
+    /// Without its owner, the Secret was deleted, or belongs to another program now.
+    pub has_owner: bool,
+}
+
 struct JudgedSecret {
     /// It is `None` if the Secret has no selected source.
     path: Option<String>,
-    /// It is `None` if the Secret may have an older value of a selected source.
-    since: Option<Since>,
+    /// It is the verdict for each reader, if nothing shows since when the Secret has the current values.
+    since: Result<Since, Verdict>,
 }
 
 impl Writer {
@@ -59,6 +63,10 @@ impl Writer {
 }
 
 impl Pod {
+    pub fn is_writer(&self) -> bool {
+        self.writer.is_some()
+    }
+
     /// `name` is that of a Secret.
     pub fn writes(&self, namespace: &str, name: &str) -> bool {
         self.name.namespace == namespace && self.writer.as_ref().is_some_and(|writer| writer.names.contains(name))
@@ -104,6 +112,7 @@ impl Pod {
     /// Returns each Secret with what the pod says about it, and with the paths of its selected sources.
     fn written_secrets(&self, selection: &Selection) -> Vec<(&str, Option<&Written>, Vec<String>)> {
         let summary = self.summary();
+        let by_name = BTreeMap::from_iter(summary.written.iter().map(|written| (&written.name, written)));
         let selected_path = |index: &usize| {
             let source = references::parse(&summary.sources.get(*index)?.source).ok()?.source;
             selection.includes(&source, self.shown_vault_namespace()).then(|| path_of(&source))
@@ -111,7 +120,7 @@ impl Pod {
 
         let mut secrets = Vec::new();
         for name in self.writer.iter().flat_map(|writer| &writer.names) {
-            let written = summary.written.iter().find(|written| written.name == *name);
+            let written = by_name.get(name).copied();
             let paths = written.iter().flat_map(|written| &written.sources).filter_map(selected_path).collect();
             secrets.push((name.as_str(), written, paths));
         }
@@ -148,17 +157,26 @@ impl WrittenSecrets {
         for (name, written, paths) in pod.written_secrets(selection) {
             let is_about_it = |verdict: &&Verdict| verdict.path.as_ref().is_none_or(|path| paths.contains(path));
             let is_proven = is_running && !doubts.iter().any(is_about_it);
-            let since = written.and_then(|written| written.current).filter(|_| is_proven);
+            let since =
+                written.and_then(|written| written.current).filter(|_| is_proven).ok_or_else(|| may_be_old(name));
 
             let key = (pod.name.namespace.clone(), name.to_owned());
             self.0.entry(key).or_default().push(JudgedSecret { path: paths.into_iter().next(), since });
         }
     }
 
-    pub fn add_without_writer(&mut self, secret: &Name) {
-        let key = (secret.namespace.clone(), secret.name.clone());
+    /// Returns the verdict for the Secret itself, if it is still ours.
+    pub fn add_without_writer(&mut self, secret: &KnownSecret) -> Option<Verdict> {
+        let Name { namespace, name, .. } = &secret.name;
+        let of_reader = if secret.has_owner {
+            may_be_old(name)
+        } else {
+            Verdict::doubt(format!("it may have values of the removed Secret {name}"), Advice::RemovedSecret)
+        };
+        self.0.insert((namespace.clone(), name.clone()), vec![JudgedSecret { path: None, since: Err(of_reader) }]);
 
-        self.0.entry(key).or_default().push(JudgedSecret { path: None, since: None });
+        let detail = "no pod writes it, so it may have old values";
+        secret.has_owner.then(|| Verdict::new(State::Unknown, detail, Advice::StartWriter))
     }
 
     /// `object` is `secret/NAME` or `configmap/NAME`.
@@ -177,14 +195,12 @@ impl WrittenSecrets {
                     Verdict::doubt(format!("it is older than the {what} of the Secret {name}"), Advice::UncertainStart)
                 };
 
-                let verdict = match (secret.since, &secret.path) {
-                    (None, _) => {
-                        Verdict::doubt(format!("it reads the Secret {name}, which may be old"), Advice::WriterFirst)
-                    }
-                    (Some(since), Some(_)) if is_older(since.values_seconds) => older_than("values"),
-                    (Some(_), Some(_)) => Verdict::PROVEN,
-                    (Some(since), None) if is_older(since.sources_seconds) => older_than("references"),
-                    (Some(_), None) => continue,
+                let verdict = match (&secret.since, &secret.path) {
+                    (Err(doubt), _) => doubt.clone(),
+                    (Ok(since), Some(_)) if is_older(since.values_seconds) => older_than("values"),
+                    (Ok(_), Some(_)) => Verdict::PROVEN,
+                    (Ok(since), None) if is_older(since.sources_seconds) => older_than("references"),
+                    (Ok(_), None) => continue,
                 };
 
                 verdicts.push(Verdict { path: secret.path.clone(), ..verdict });
@@ -195,9 +211,6 @@ impl WrittenSecrets {
     }
 }
 
-impl Verdict {
-    /// For a Secret of ours whose writer has no pod, or no longer has its entry.
-    pub fn of_secret_without_writer() -> Self {
-        Self::new(State::Unknown, "no pod writes it, so it may have old values", Advice::StartWriter)
-    }
+fn may_be_old(secret: &str) -> Verdict {
+    Verdict::doubt(format!("it reads the Secret {secret}, which may be old"), Advice::WriterFirst)
 }

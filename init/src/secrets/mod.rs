@@ -13,3 +13,5 @@ mod revoke;
 pub(crate) mod stored_certificates;
 pub(crate) mod tree;
 pub(crate) mod write_files;
+
+pub(crate) use self::certificates::pkcs12::certificates_in;

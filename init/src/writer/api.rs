@@ -1,12 +1,14 @@
 //! The requests of the writer to the API server, with the pod's service account.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use crypto::KeyExchange;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
-use serde_json::{Value, json};
+use references::pod::{WRITER_LABEL, WRITTEN_SECRETS};
+use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -29,6 +31,9 @@ const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
 /// The refusals of RBAC and of admission policies are shorter.
 const MESSAGE_CHARS_MAX: usize = 500;
+
+const APPLY: &str = "application/apply-patch+yaml";
+const MERGE: &str = "application/merge-patch+json";
 
 pub(super) const MANAGER: &str = "kubernetes-vault";
 
@@ -87,12 +92,12 @@ impl Api {
 
     /// RBAC can limit a server-side apply to one name, and cannot do that for a POST.
     pub(super) async fn create_secret(&mut self, name: &str, secret: &Value) -> Result<Value, Failure> {
-        self.patch(name, "application/apply-patch+yaml", secret).await
+        self.patch(name, APPLY, secret).await
     }
 
     /// Unlike a server-side apply, a merge patch also removes the keys and the owners that others have written.
     pub(super) async fn change_secret(&mut self, name: &str, patch: &Value) -> Result<Value, Failure> {
-        self.patch(name, "application/merge-patch+json", patch).await
+        self.patch(name, MERGE, patch).await
     }
 
     async fn patch(&mut self, name: &str, kind: &'static str, body: &Value) -> Result<Value, Failure> {
@@ -104,6 +109,18 @@ impl Api {
 
     pub(super) async fn config_map(&mut self, name: &str) -> Result<Value, Failure> {
         self.send(Method::GET, &format!("configmaps/{name}"), "", &Value::Null).await
+    }
+
+    /// An apply creates the ConfigMap. It cannot have the names, because it would remove those of earlier pods.
+    pub(super) async fn record_names(&mut self, names: &[String]) -> Result<(), Failure> {
+        let path = format!("configmaps/{WRITTEN_SECRETS}?fieldManager={MANAGER}");
+        let labels = BTreeMap::from_iter(WRITER_LABEL.split_once('='));
+        let empty =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": WRITTEN_SECRETS, "labels": labels}});
+        let data = Map::from_iter(names.iter().map(|name| (name.clone(), "".into())));
+
+        self.send(Method::PATCH, &path, APPLY, &empty).await?;
+        self.send(Method::PATCH, &path, MERGE, &json!({"data": data})).await.map(drop)
     }
 
     pub(super) async fn add_event(&mut self, reason: &str, message: &str) -> Result<(), Failure> {

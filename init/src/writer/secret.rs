@@ -2,11 +2,14 @@
 //!
 //! Must never happen: a write that changes nothing, or a write to a Secret of others that the user has not asked for.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use references::summary::Since;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::api::MANAGER;
+use crate::secrets::certificates_in;
 
 /// Each new set of values gets a higher number. So a writer can tell the work of another writer from an edit.
 const REVISION: &str = "kubernetes-vault/revision";
@@ -32,6 +35,8 @@ pub(super) struct Definition {
     take_over: bool,
     /// It changes with the entry's references.
     checksum: String,
+    /// These keys have a keystore or a truststore that the sidecar has made.
+    stores: Vec<String>,
 }
 
 pub(super) struct Secret {
@@ -54,6 +59,31 @@ pub(super) struct Write {
 impl Secret {
     pub(super) fn new(name: String, definition: Definition) -> Self {
         Self { name, definition, delivered: Data::new(), last: Value::Null }
+    }
+
+    /// Returns the object from the last look, if it has had other values of ours.
+    pub(super) fn last_with_other_values(&self, data: &Data) -> Option<Value> {
+        let has_other_values = !self.last.is_null() && self.delivered != self.with_known_stores(data, &self.last);
+
+        has_other_values.then(|| self.last.clone())
+    }
+
+    /// Each pod makes its keystores with other random salts. The Secret keeps a store that has the same certificates.
+    pub(super) fn with_known_stores(&self, data: &Data, found: &Value) -> Data {
+        let known = if self.delivered.is_empty() { found["data"].as_object() } else { Some(&self.delivered) };
+        let certificates = |store: &Value| certificates_in(&STANDARD.decode(store.as_str()?).ok()?);
+
+        let mut data = data.clone();
+        for key in &self.definition.stores {
+            if let Some((new, old)) = data.get_mut(key).zip(known.and_then(|known| known.get(key)))
+                && new != old
+                && certificates(old).is_some_and(|old| Some(old) == certificates(new))
+            {
+                new.clone_from(old);
+            }
+        }
+
+        data
     }
 
     /// `found` is `null` if the Secret does not exist. Returns `None` if it is as it should be.

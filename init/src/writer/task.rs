@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use references::summary::Since;
-use serde_json::json;
-use tokio::sync::{mpsc, watch};
+use serde_json::{Value, json};
+use tokio::sync::{OnceCell, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::api::{Api, Failure};
@@ -41,15 +41,27 @@ pub(super) struct Outcome {
     pub(super) result: Result<Since, String>,
 }
 
+/// The names of the pod's Secrets. A proof finds their readers by these, so no Secret is written before they are recorded.
+pub(super) struct Names {
+    pub(super) all: Vec<String>,
+    pub(super) recorded: OnceCell<()>,
+}
+
 struct Task {
     secret: Secret,
+    names: Arc<Names>,
     pause: Duration,
     /// The text and the time of the last Event.
     announced: Option<(String, Instant)>,
 }
 
-pub(super) async fn run(secret: Secret, mut inputs: watch::Receiver<Arc<Input>>, outcomes: mpsc::Sender<Outcome>) {
-    let mut task = Task { secret, pause: PAUSE_MIN, announced: None };
+pub(super) async fn run(
+    secret: Secret,
+    names: Arc<Names>,
+    mut inputs: watch::Receiver<Arc<Input>>,
+    outcomes: mpsc::Sender<Outcome>,
+) {
+    let mut task = Task { secret, names, pause: PAUSE_MIN, announced: None };
     loop {
         let input = Arc::clone(&inputs.borrow_and_update());
         let mut api = None;
@@ -90,8 +102,18 @@ impl Task {
     async fn look(&mut self, data: &Data, api: &mut Option<Api>) -> Result<Since, Failure> {
         let api = api.insert(Api::open()?);
 
+        // New values need not wait for a read. The API server refuses their write if the Secret has changed.
+        if let Some(last) = self.secret.last_with_other_values(data)
+            && let Ok(since) = self.update(data, last, api).await
+        {
+            return Ok(since);
+        }
+
         for _ in 0..CONFLICTS_MAX {
-            match self.update(data, api).await {
+            let found = api.secret(&self.secret.name).await?;
+            self.names.recorded.get_or_try_init(|| api.record_names(&self.names.all)).await?;
+
+            match self.update(data, found, api).await {
                 Err(failure) if failure.is_conflict => {}
                 result => return result,
             }
@@ -100,9 +122,9 @@ impl Task {
         Err(CONTESTED.to_owned().into())
     }
 
-    async fn update(&mut self, data: &Data, api: &mut Api) -> Result<Since, Failure> {
+    async fn update(&mut self, data: &Data, found: Value, api: &mut Api) -> Result<Since, Failure> {
         let name = self.secret.name.clone();
-        let found = api.secret(&name).await?;
+        let data = &self.secret.with_known_stores(data, &found);
         let Some(mut write) = self.secret.decide(data, &found)? else {
             return Ok(self.secret.record(data, found));
         };

@@ -38,6 +38,10 @@ pub(super) fn refusals() -> Result<()> {
         (with(&json!({"data": {"a/b": "text"}})), "has the key"),
         (with(&json!({"data": {"a": "vault:~/shop/web"}})), "without a key"),
         (with(&json!({"data": {"a": "b ${vault:~/shop/web}"}})), "without a key"),
+        (with(&json!({"data": {"a": "b ${vault:~/shop/web#a"}})), "without its closing }"),
+        (with(&json!({"data": {"a": "vault:~/shop/web#a optinal"}})), "unknown option"),
+        (with(&json!({"data": {"a": "b:${vault:~/shop/web#a}${vault:~/shop/web#b encoding=url}"}})), "unknown option"),
+        (with(&json!({"from": "/secret/shop/web"})), "remove the first /"),
         (with(&json!({"from": "~/shop/web", "labels": {"a": "b c"}})), "not the value of a label"),
         (with(&json!({"from": "~/shop/web", "annotations": {"a": "${vault:~/shop/web#a}"}})), "would stay text"),
         (with(&json!({"from": "~/shop/web", "annotations": {"a": "b".repeat(120_000)}})), "more than 120 kB"),
@@ -58,6 +62,7 @@ pub(super) fn refusals() -> Result<()> {
         json!({"from": "~/shop/creds/web"}),
         json!({"from": "~/shop/web", "type": "kubernetes.io/tls"}),
         json!({"data": {"username": "a"}, "type": "kubernetes.io/basic-auth"}),
+        json!({"data": {"a": "vault:~/a#b optional encode=url\n", "b": "${vault:~/a#b decode=base64} c $${vault:~/a#b c"}}),
         json!({"data": {"a": "vault:8200/v1", "b": "$${vault:secret/a}", "c": "https://example/creds/a"}}),
     ] {
         render(&with(&entry))?.map_err(anyhow::Error::msg)?;
@@ -79,6 +84,7 @@ pub(super) fn permissions() -> Result<()> {
     let expected = json!([
         [["secrets"], ["web"], ["create", "list", "patch", "watch"]],
         [["configmaps"], ["vault-secret-web"], ["get"]],
+        [["configmaps"], ["kubernetes-vault-written-secrets"], ["create", "patch"]],
         [["events"], null, ["create"]],
     ]);
     ensure!(rules == expected, "{rules}");

@@ -27,7 +27,11 @@ pub(super) async fn bad_entries(bed: &Testbed) -> Result<()> {
     let not_json = json!({"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "vault:secret/shop/web#PASSWORD"}});
     let cases = [
         ("typo", json!({"data": {"a": "vault:secret/shop/web#PASWORD", "b": "text"}}), "no such key"),
-        ("invalid", json!({"data": {"a": "${vault:secret/shop/web#PASSWORD encode=rot13}"}}), "encoding is unknown"),
+        (
+            "invalid",
+            json!({"data": {"a": "${vault:secret/shop/web#PASSWORD encode=rot13}"}}),
+            "Invalid reference in the key a, line 1: the encoding is unknown",
+        ),
         ("invalid-line", json!({"from": "secret/../web"}), "is invalid"),
         ("denied", json!({"data": {"a": "vault:secret/other/web#key optional", "b": "text"}}), "permission denied"),
         ("absent", json!({"from": "secret/shop/absent"}), "no such secret"),

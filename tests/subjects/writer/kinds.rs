@@ -31,6 +31,10 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
             "role": {"from": "database/static-creds/fixed", "data": {"username": "$(POD_NAME) $$", "empty": ""}},
             "binary": {"data": {"key": "vault:secret/shop/binary#key decode=base64"}, "annotations": {"a": "$(POD_NAME) ${b}"}},
             "short": {"type": "kubernetes.io/tls", "from": "pki/issue/web?common_name=short.example&ttl=30s format=tls"},
+            "stores": {"data": {
+                "key.p12": "vault:secret/shop/certificate format=pkcs12",
+                "trust.p12": "vault:secret/shop/certificate#issuing_ca encode=pkcs12",
+            }},
             "optional": {"data": {"always": "text", "maybe": "vault:secret/shop/later#key optional"}},
         });
         add_values(shell, &json!({"approle": "", "role": "applications", "refreshInterval": "2s", "secrets": secrets})).await?;
@@ -104,6 +108,10 @@ async fn check_changes(shell: &Shell, postgres: &Postgres) -> Result<()> {
     add_values(shell, &json!({"secrets": {"web": {"keep": true}}})).await?;
     install(shell).await?;
     wait_for(shell, "repository", ".metadata.labels", r#"{"of-others":"stays"}"#).await?;
+
+    ensure!(field(shell, "stores", REVISION).await? == "1", "the new pod has written equal keystores");
+    shell.one("vault write -format=json pki/issue/web common_name=next | jq .data | vault kv put secret/shop/certificate -").await?;
+    wait_for(shell, "stores", REVISION, "2").await?;
 
     shell.one("helm -n shop uninstall secrets").await?;
     wait_until_printed(shell, "echo \"<$(kubectl -n shop get secrets -o name)>\"", "<secret/web>").await?;

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use testbed::Testbed;
 
-use super::{PAGE, REPLACE_POD, field, install, wait_for, with_values};
+use super::{PAGE, REPLACE_POD, field, install, install_without_waiting, wait_for, with_values};
 use crate::helpers::pages::{delete_value_in, shows, steps, wait_until_printed, wait_until_shown};
 use crate::helpers::shell::Shell;
 
@@ -46,7 +46,9 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
         ensure!(field(shell, "web", ".metadata.resourceVersion").await? == version, "an equal Secret was written");
 
         shell.one("kubectl -n shop scale deployment/secrets-writer --replicas=0").await?;
-        wait_until_printed(shell, PROVE, "Deployment/web 1/1 unproven - it reads the Secret web, which may be old Secret/web 0/0 unknown - no pod writes it ... Not proven.").await
+        wait_until_printed(shell, PROVE, "Deployment/web 1/1 unproven - it reads the Secret web, which may be old Secret/web 0/0 unknown - no pod writes it ... Not proven.").await?;
+
+        proof_after_removal(shell).await
     })
     .await
 }
@@ -67,4 +69,20 @@ async fn proof(shell: &Shell) -> Result<()> {
     let restart =
         format!("kubectl -n shop delete pod -l app=web && kubectl -n shop rollout status deployment/web && {PROVE}");
     wait_until_printed(shell, &restart, "Deployment/web 1/1 current Proven").await
+}
+
+/// Another Secret has the same path, so the proof has something that is current.
+async fn proof_after_removal(shell: &Shell) -> Result<()> {
+    shell.one("helm -n shop uninstall secrets").await?;
+    delete_value_in(shell, "secrets.yaml", "/secrets", "web").await?;
+    shell.one("echo 'secrets: {renamed: {from: secret/shop/web}}' | add-values secrets.yaml").await?;
+    install_without_waiting(shell).await?;
+    wait_until_printed(shell, "kubectl -n shop get secret web", "NotFound").await?;
+
+    let expected =
+        "secrets-writer 1/1 current Deployment/web 1/1 unproven - it may have values of the removed Secret web";
+    wait_until_printed(shell, PROVE, &format!("{expected} ... Not proven.")).await?;
+
+    shell.all(&steps(PAGE, "forget")?).await?;
+    shell.one(PROVE).await.map(drop)
 }

@@ -117,7 +117,7 @@ impl Command<'_> {
     /// Vault is asked last, so a change during the round cannot make an old pod look current.
     async fn of_cluster(&self, cluster: &Cluster) -> Result<Report, Error> {
         let Pods { ours: mut pods, readers, mut unchecked, without_writer, has_seen_pod } =
-            Pods::list(cluster, self.flags).await?;
+            Pods::list(cluster, self.flags, self.flags.prove).await?;
         cluster.read_logs(&mut pods, &self.selection).await;
 
         let times = Times { now_seconds: now_seconds(), changed_seconds: self.flags.changed_at };
@@ -137,7 +137,8 @@ impl Command<'_> {
         };
 
         let mut written = WrittenSecrets::default();
-        without_writer.iter().for_each(|secret| written.add_without_writer(secret));
+        let of_secret = |secret| Some((secret, written.add_without_writer(secret)?));
+        let of_secrets = Vec::from_iter(without_writer.iter().filter_map(of_secret));
         for pod in &pods {
             let verdicts = pod.verdicts(&self.selection, &answers, times);
             written.add(pod, &self.selection, &verdicts);
@@ -146,8 +147,8 @@ impl Command<'_> {
         for reader in &readers {
             add(&reader.name, &reader.workload, true, written.of_reader(reader));
         }
-        for secret in &without_writer {
-            rows.add(secret, None, Verdict::of_secret_without_writer());
+        for (secret, verdict) in of_secrets {
+            rows.add(&secret.name, None, verdict);
         }
 
         unchecked.retain(|workload, objects| objects.iter().any(|object| !written.has(&workload.namespace, object)));

@@ -2,7 +2,7 @@
 //! second 300, and pods that read it.
 
 use super::*;
-use crate::{Reader, SecretPath, WrittenSecrets};
+use crate::{KnownSecret, Reader, SecretPath, WrittenSecrets};
 
 fn writer() -> Value {
     let mut pod = with_sidecar(0, 101);
@@ -114,4 +114,18 @@ fn failure_of_another_secret_leaves_the_reader_alone() {
     let verdicts = judged(&pod, 2, &current(), "secret/db", &with_env_from(900));
 
     assert_eq!(verdicts.map(|verdict| verdict.unwrap().state), [Unknown, Current]);
+}
+
+#[test]
+fn reader_of_a_secret_without_a_writer_is_never_proven() {
+    let reader = with_env_from(900);
+
+    for (has_owner, of_secret) in [(true, Some(Unknown)), (false, None)] {
+        let mut secrets = WrittenSecrets::default();
+        let name = crate::Name { name: "db".to_owned(), ..reader.name.clone() };
+        let verdict = secrets.add_without_writer(&KnownSecret { name, has_owner });
+
+        assert_eq!(verdict.map(|verdict| verdict.state), of_secret);
+        assert_eq!(Vec::from_iter(secrets.of_reader(&reader).iter().map(|verdict| verdict.state)), [Unproven]);
+    }
 }

@@ -2,8 +2,6 @@
 //!
 //! Must never happen: a summary with a new version of a source, in which its Secret counts as current too early.
 
-use std::collections::BTreeSet;
-
 use references::summary::Written;
 
 use crate::secrets::write_files::Volumes;
@@ -25,12 +23,9 @@ impl WrittenSecrets {
         // A version starts with the generation of the files.
         let has_seen_files = volumes.version(false).is_ok_and(|version| version.starts_with(&status.generation));
 
-        let entries = volumes.plan.entries_by_secret();
-        let sources =
-            |name: &str| BTreeSet::from_iter(entries.get(name).into_iter().flatten().map(|entry| entry.source));
-
+        let plan = &volumes.plan;
         let describe = |secret: &Written| Written {
-            sources: Vec::from_iter(sources(&secret.name)),
+            sources: plan.secrets.get(&secret.name).map_or_default(|secret| secret.sources(plan)),
             current: secret.current.filter(|_| has_seen_files),
             ..secret.clone()
         };

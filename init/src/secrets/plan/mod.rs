@@ -8,6 +8,7 @@ mod enclosing_variable;
 mod objects;
 pub(crate) mod pod_texts;
 mod readers;
+mod secrets;
 pub(super) mod snapshot;
 pub(crate) mod template;
 #[cfg(test)]
@@ -28,7 +29,8 @@ use self::objects::PodObjects;
 use self::pod_texts::VariablePlaces;
 use self::readers::Readers;
 pub(crate) use self::readers::Usage;
-use self::snapshot::{Destination, Snapshot};
+use self::secrets::SecretPlan;
+use self::snapshot::{Destination, Snapshot, Text};
 use self::template::{Resolved, Template};
 use super::write_files::read_current_file;
 use crate::exit::{self, Cause, ExitError};
@@ -68,8 +70,8 @@ pub(crate) struct Plan {
     pub(super) revokes_unused_token: bool,
     /// WRITES_SECRETS: each directory becomes a Kubernetes Secret, and an error stops only its own.
     pub(crate) writes_secrets: bool,
-    /// Then these Secrets have an invalid reference. Each has its message.
-    pub(super) invalid_secrets: BTreeMap<String, String>,
+    /// Then these are the Secrets that have a reference, by their names.
+    pub(crate) secrets: BTreeMap<String, SecretPlan>,
     pub(super) entries: Vec<Entry>,
     /// Messages use these words for the targets that the policy has named. The key is an index into the entries.
     descriptions: BTreeMap<usize, String>,
@@ -106,7 +108,7 @@ pub(crate) fn read(get: Get<'_>, command: Command) -> Result<Option<Plan>, ExitE
         plan.add_objects(objects.as_ref(), get)?;
     }
     if plan.writes_secrets {
-        plan.check_certificates_of_secrets();
+        plan.sort_into_secrets();
     } else if command == Command::Init {
         plan.check_certificates(&plan.entries)?;
     }
@@ -150,7 +152,7 @@ impl Plan {
             discard_token: flag(get, "DISCARD_TOKEN", false)?,
             revokes_unused_token: flag(get, "REVOKE_UNUSED_TOKEN", false)?,
             writes_secrets: flag(get, "WRITES_SECRETS", false)?,
-            invalid_secrets: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             entries: Vec::new(),
             descriptions: BTreeMap::new(),
             variable_places: VariablePlaces::default(),
@@ -169,7 +171,7 @@ impl Plan {
                 if plan.writes_secrets {
                     let reference = quoted(line.split_once('=').unwrap_or_default().1);
                     let text = format!("The reference {reference} is invalid: {why}.");
-                    plan.invalid_secrets.insert(secret_of(line).to_owned(), text);
+                    plan.secret_at(line).invalid = Some(text);
                     continue;
                 }
 
@@ -253,32 +255,6 @@ impl Plan {
             })
     }
 
-    /// With WRITES_SECRETS, returns the entries of each Kubernetes Secret.
-    pub(crate) fn entries_by_secret(&self) -> BTreeMap<&str, Vec<&Entry>> {
-        let mut all: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
-        for entry in &self.entries {
-            if let Target::File(path) | Target::Directory(path) = &entry.target {
-                all.entry(secret_of(path)).or_default().push(entry);
-            }
-        }
-
-        for template in self.resolved.iter().flat_map(|resolved| &resolved.templates) {
-            all.entry(template.destination.secret())
-                .or_default()
-                .extend(template.parts().map(|part| &self.entries[part]));
-        }
-
-        all
-    }
-
-    fn check_certificates_of_secrets(&mut self) {
-        let by_secret = self.entries_by_secret().into_iter();
-        let errors = by_secret
-            .filter_map(|(name, entries)| Some((name.to_owned(), self.check_certificates(entries).err()?.what)));
-
-        self.invalid_secrets.extend(Vec::from_iter(errors));
-    }
-
     fn find_usages(&self, readers: &Readers) -> Vec<Usage> {
         let mut usages = vec![Usage::Finished; self.sources.len()];
         let mut add = |entry: &Entry, usage: Usage| usages[entry.source] = usages[entry.source].max(usage);
@@ -327,6 +303,10 @@ impl Plan {
         self.resolved.iter().flat_map(|resolved| &resolved.templates).filter(|template| template.volume().is_none())
     }
 
+    fn add_text(&mut self, text: Text, get: Get<'_>) -> Result<Template, ExitError> {
+        Template::parse(text, get, |line| self.add(line).map_err(|why| why.to_string()))
+    }
+
     /// `objects`: `None` in `keep`.
     fn add_objects(&mut self, objects: Option<&PodObjects>, get: Get<'_>) -> Result<(), ExitError> {
         let (snapshot, start_files) = match objects {
@@ -336,11 +316,10 @@ impl Plan {
 
         let mut templates = Vec::new();
         for text in snapshot.texts {
-            let secret = text.destination.secret().to_owned();
-            match Template::parse(text, get, |line| self.add(line).map_err(|why| why.to_string())) {
-                Ok(template) => templates.push(template),
-                Err(failure) if self.writes_secrets => _ = self.invalid_secrets.insert(secret, failure.what),
-                Err(failure) => return Err(failure),
+            if self.writes_secrets {
+                templates.extend(self.add_text_of_secret(text, get));
+            } else {
+                templates.push(self.add_text(text, get)?);
             }
         }
 
@@ -355,11 +334,6 @@ impl Plan {
             self.descriptions.get(&index).cloned()
         })
     }
-}
-
-/// With WRITES_SECRETS, each path is `SECRET/GROUP/KEY`.
-pub(crate) fn secret_of(path: &str) -> &str {
-    path.split('/').next().unwrap_or_default()
 }
 
 fn invalid_line(variable: &str, number: usize, line: &str, why: &LineError) -> String {

@@ -13,7 +13,7 @@ use references::uses::{Place, Use};
 use serde::{Deserialize, Serialize};
 
 use super::objects::{Duplicates, PodObjects};
-use super::{OPT_OUT, check, secret_of};
+use super::{OPT_OUT, check};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 use crate::secrets::write_files::read_current_file;
@@ -72,14 +72,6 @@ pub(super) fn object_of(origin: &str) -> &str {
 }
 
 impl Destination {
-    /// With WRITES_SECRETS, the text becomes a key of this Kubernetes Secret.
-    pub(crate) fn secret(&self) -> &str {
-        match self {
-            Self::File { path, .. } => secret_of(path),
-            Self::Variable { .. } => "",
-        }
-    }
-
     /// `origin` ends with the key.
     pub(super) fn holder<'a>(&'a self, origin: &'a str) -> Holder<'a> {
         match self {

@@ -54,12 +54,4 @@ impl Errors {
     pub(super) fn has_source(&self, plan: &Plan, source: usize) -> bool {
         self.entries.keys().any(|index| plan.entries.get(*index).is_some_and(|entry| entry.source == source))
     }
-
-    /// The first message stays.
-    pub(super) fn add_secret(&mut self, name: &str, message: &str) {
-        let first = self.secrets.entry(name.to_owned()).or_default();
-        if first.is_empty() {
-            message.clone_into(first);
-        }
-    }
 }

@@ -1,5 +1,7 @@
 //! Computes the content of all files from new values, and from the current files for all other sources.
 
+mod secrets;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,25 +11,18 @@ use references::place::{Place, Refusal, Removed};
 
 use super::convert::{Content, comparable, contents};
 use super::env_file;
-use super::errors::Errors;
 use super::variable_files::{Fallback, VariableFiles};
 use crate::exit::{Cause, ExitError};
 use crate::secrets::certificates::KEY_FILE;
 use crate::secrets::plan::snapshot::{Destination, PRIVATE_MODE, SNAPSHOT_FILE};
 use crate::secrets::plan::template::{Resolved, Template};
-use crate::secrets::plan::{Entry, Plan, secret_of};
+use crate::secrets::plan::{Entry, Plan};
 use crate::secrets::read_vault::values::{COUNTDOWN, Values};
 use crate::secrets::tree::{FILES_MAX, File, TOTAL_BYTES_MAX, Tree};
 
 const DAMAGED: &str = "its file in SECRET_ENV_PATH is damaged. Delete the pod";
 
-/// A pod that writes Secrets needs this much of a volume for the errors, the paths in its bundle, and the texts of
-/// its one ConfigMap.
-const BUNDLE_RESERVE: usize = 2 << 20;
-
-const HAS_LEASE: &str = "it has a lease, which would end with this pod while others still use the Secret. Give each \
-                         pod that needs it the label and its own reference. For a certificate, turn off generate_lease in \
-                         the PKI role, and restart this pod";
+const POD_LIMITS: Limits = Limits { files_remedy: "Use format=json", bytes_remedy: "Use fewer", reserved_bytes: 0 };
 
 /// The values of one entry, each with its key in a directory, or with an empty key.
 type Parts<'a> = Vec<(&'a str, &'a [u8])>;
@@ -50,52 +45,38 @@ struct Output<'a> {
     trees: Trees,
     variables: VariableFiles<'a>,
     bytes: usize,
-    errors: Errors,
+    limits: &'static Limits,
+}
+
+/// The words for more than [`FILES_MAX`] files, and for more than [`TOTAL_BYTES_MAX`].
+struct Limits {
+    files_remedy: &'static str,
+    bytes_remedy: &'static str,
+    /// This much of the total is set aside for other files.
+    reserved_bytes: usize,
 }
 
 pub(crate) fn render(plan: &Plan, answers: &[(usize, &Values)], current: &Trees) -> Result<Trees, ExitError> {
-    let mut output = Output::new(plan);
-    let earlier = Errors::of(plan, &current.files);
     if plan.writes_secrets {
-        output.bytes = BUNDLE_RESERVE;
-        output.errors.secrets.clone_from(&plan.invalid_secrets);
+        return Ok(secrets::render(plan, answers, current));
     }
 
-    let mut entries = Vec::from_iter(plan.entries.iter().enumerate());
-    // The new values come last, so that a limit stops the Secret that has grown.
-    entries.sort_by_key(|(_, entry)| plan.writes_secrets && answers.iter().any(|(source, _)| *source == entry.source));
-
-    for (index, entry) in entries {
-        let values = answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values);
-        if let Some(message) = earlier.entries.get(&index).filter(|_| values.is_none()) {
-            output.leave_out(index, message.clone());
-            continue;
-        }
-
-        let added = match values.filter(|values| !only_counted_down(entry, values, current)) {
-            Some(values) => output.add_new(entry, values, current),
-            None => match current.parts(entry) {
-                Some(parts) => parts.iter().try_for_each(|(key, value)| output.add(entry, key, value.to_vec().into())),
-                None => Err("it was removed from the volume. Restart the container".to_owned()),
-            },
-        };
-        match added.map_err(|why| entry_error(plan, entry, &why)) {
-            Ok(()) => {}
-            Err(message) if plan.writes_secrets => output.leave_out(index, message),
-            Err(message) => return Err(of_entry(entry, message)),
-        }
+    let mut output = Output::new(plan);
+    for entry in &plan.entries {
+        let added = output.add_entry(entry, answer_for(entry, answers), current);
+        added.map_err(|why| of_entry(entry, entry_error(plan, entry, &why)))?;
     }
 
     if let Some(resolved) = &plan.resolved {
         output.add_objects(resolved, current)?;
     }
 
-    if plan.writes_secrets {
-        output.complete_secrets();
-    }
-
     output.variables.write(&mut output.trees.env);
     Ok(output.trees)
+}
+
+fn answer_for<'a>(entry: &Entry, answers: &[(usize, &'a Values)]) -> Option<&'a Values> {
+    answers.iter().find(|(source, _)| *source == entry.source).map(|(_, values)| *values)
 }
 
 /// Whether [`render`] would leave the content of this entry as it is.
@@ -126,7 +107,7 @@ pub(crate) fn all_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<Strin
     let mut written = BTreeSet::new();
 
     for (index, entry) in plan.entries.iter().enumerate() {
-        let Some((_, values)) = answers.iter().find(|(source, _)| *source == entry.source) else { continue };
+        let Some(values) = answer_for(entry, answers) else { continue };
         match output.add_new(entry, values, &Trees::default()) {
             Ok(()) => _ = written.insert(index),
             Err(why) => errors.push(entry_error(plan, entry, &why)),
@@ -144,11 +125,6 @@ pub(crate) fn all_errors(plan: &Plan, answers: &[(usize, &Values)]) -> Vec<Strin
 }
 
 fn entry_error(plan: &Plan, entry: &Entry, why: &str) -> String {
-    // The chart has chosen the names of these files.
-    if plan.writes_secrets {
-        return format!("Cannot use {}: {why}.", plan.reference(entry));
-    }
-
     format!("Cannot write {} from {}: {why}.", plan.describe_target(entry), plan.reference(entry))
 }
 
@@ -251,21 +227,22 @@ impl<'a> Output<'a> {
             }
         }
 
-        Self { plan, trees: Trees::default(), variables, bytes: 0, errors: Errors::default() }
+        Self { plan, trees: Trees::default(), variables, bytes: 0, limits: &POD_LIMITS }
+    }
+
+    /// Without `values`, the entry keeps what the current files have.
+    fn add_entry(&mut self, entry: &Entry, values: Option<&Values>, current: &Trees) -> Result<(), String> {
+        if let Some(values) = values.filter(|values| !only_counted_down(entry, values, current)) {
+            return self.add_new(entry, values, current);
+        }
+
+        let parts = current.parts(entry).ok_or("it was removed from the volume. Restart the container")?;
+        parts.iter().try_for_each(|(key, value)| self.add(entry, key, value.to_vec().into()))
     }
 
     fn add_new(&mut self, entry: &Entry, values: &Values, current: &Trees) -> Result<(), String> {
-        if self.plan.writes_secrets && values.has_lease {
-            return Err(HAS_LEASE.to_owned());
-        }
-
         let stores = entry.options.is_pkcs12().then(|| current.parts(entry)).flatten().unwrap_or_default();
         for (key, new) in placed_contents(self.plan, entry, values)? {
-            // It would be wrong a second later, and each start of the pod would change the Secret.
-            if self.plan.writes_secrets && values.counts_down && key == COUNTDOWN {
-                continue;
-            }
-
             let is_same = |old: &[u8]| comparable(entry, old) == comparable(entry, &new);
             let unchanged = stores.iter().find(|(name, old)| *name == key && is_same(old));
             self.add(entry, &key, unchanged.map_or(new, |(_, old)| old.to_vec().into()))?;
@@ -282,12 +259,7 @@ impl<'a> Output<'a> {
                 let mode = if is_public { MODE } else { entry.options.mode() };
                 self.trees.files.insert(format!("{name}{key}"), File { mode, content });
                 if self.trees.files.len() > FILES_MAX {
-                    let remedy = if self.plan.writes_secrets {
-                        "Move some Secrets to another release"
-                    } else {
-                        "Use format=json"
-                    };
-                    return Err(format!("there are more than {FILES_MAX} files. {remedy}"));
+                    return Err(format!("there are more than {FILES_MAX} files. {}", self.limits.files_remedy));
                 }
             }
             Target::Variable { container, name } => {
@@ -305,56 +277,35 @@ impl<'a> Output<'a> {
 
     /// After all entries, because the texts need their values.
     fn add_objects(&mut self, resolved: &Resolved, current: &Trees) -> Result<(), ExitError> {
-        let (snapshot, copies) = match &resolved.start_files {
-            Some(start) => (Some(&start.snapshot), &start.copies),
-            None => (current.env.get(SNAPSHOT_FILE), &current.copies),
-        };
-        self.trees.env.extend(snapshot.map(|file| (SNAPSHOT_FILE.to_owned(), file.clone())));
-
         let edited = self.add_edits(resolved, current)?;
         let templates = current_templates(resolved, &edited);
-        self.trees.copies.clone_from(copies);
 
-        for template in &templates {
-            if let Destination::File { volume, path, .. } = &template.destination {
-                self.trees.copies[*volume].remove(path);
-            }
-        }
-
-        let unchanged = self.trees.copies.iter().flat_map(Tree::values).chain(snapshot);
-        let bytes = if self.plan.writes_secrets { 0 } else { unchanged.map(|file| file.content.len()).sum() };
+        let bytes = self.copy_objects(resolved, &templates, current);
         self.count(bytes).map_err(|why| ExitError::new(Cause::Secret, format!("Cannot copy the objects: {why}.")))?;
 
         for container in &resolved.containers {
             self.variables.add_container(container);
         }
 
+        templates.into_iter().try_for_each(|template| self.add_template(template))
+    }
+
+    /// Adds all that has no reference, and returns its size.
+    fn copy_objects(&mut self, resolved: &Resolved, templates: &[&Template], current: &Trees) -> usize {
+        let (snapshot, copies) = match &resolved.start_files {
+            Some(start) => (Some(&start.snapshot), &start.copies),
+            None => (current.env.get(SNAPSHOT_FILE), &current.copies),
+        };
+        self.trees.env.extend(snapshot.map(|file| (SNAPSHOT_FILE.to_owned(), file.clone())));
+        self.trees.copies.clone_from(copies);
+
         for template in templates {
-            let of_part = template.parts().filter_map(|number| self.errors.entries.get(&number)).max().cloned();
-            match of_part.map_or_else(|| self.add_template(template), |what| Err(ExitError::new(Cause::Secret, what))) {
-                Err(failure) if self.plan.writes_secrets => {
-                    self.errors.add_secret(template.destination.secret(), &failure.what);
-                }
-                result => result?,
+            if let Destination::File { volume, path, .. } = &template.destination {
+                self.trees.copies[*volume].remove(path);
             }
         }
 
-        Ok(())
-    }
-
-    fn leave_out(&mut self, index: usize, message: String) {
-        if let Target::File(name) | Target::Directory(name) = &self.plan.entries[index].target {
-            self.trees.files.retain(|path, _| path != name && !(name.ends_with('/') && path.starts_with(name)));
-            self.errors.add_secret(secret_of(name), &message);
-        }
-
-        self.errors.entries.insert(index, message);
-    }
-
-    /// Repeats the texts among the files, so that all keys of a Kubernetes Secret change in one step.
-    fn complete_secrets(&mut self) {
-        self.trees.files.extend(self.trees.copies.iter().flatten().map(|(path, file)| (path.clone(), file.clone())));
-        self.errors.write(&mut self.trees.files);
+        self.trees.copies.iter().flat_map(Tree::values).chain(snapshot).map(|file| file.content.len()).sum()
     }
 
     /// Keeps the saved edits, and returns the templates of each edited volume.
@@ -422,19 +373,15 @@ impl<'a> Output<'a> {
     }
 
     fn count(&mut self, bytes: usize) -> Result<(), String> {
-        self.bytes = within_limit(self.bytes, bytes).map_err(|why| {
-            let mebibytes = (TOTAL_BYTES_MAX - BUNDLE_RESERVE) >> 20;
-            let of_writer =
-                || format!("the Secrets have more than {mebibytes} MiB in all. Move some to another release");
-            if self.plan.writes_secrets { of_writer() } else { why }
-        })?;
+        let total = self.bytes.saturating_add(bytes);
+        if total > TOTAL_BYTES_MAX {
+            let mebibytes = (TOTAL_BYTES_MAX - self.limits.reserved_bytes) >> 20;
+            return Err(format!("the files have more than {mebibytes} MiB in all. {}", self.limits.bytes_remedy));
+        }
+
+        self.bytes = total;
         Ok(())
     }
-}
-
-fn within_limit(bytes: usize, added: usize) -> Result<usize, String> {
-    let total = Some(bytes.saturating_add(added)).filter(|total| *total <= TOTAL_BYTES_MAX);
-    total.ok_or_else(|| format!("the files have more than {} MiB in all. Use fewer", TOTAL_BYTES_MAX >> 20))
 }
 
 /// The file with the templates of a copy that has followed an edit.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_clients::cluster::Cluster;
-use verdicts::{Name, Pod, PodObject, Reader};
+use verdicts::{KnownSecret, Name, Pod, PodObject, Reader};
 
 use crate::error::Error;
 use crate::flags::Flags;
@@ -15,12 +15,12 @@ pub(super) struct Pods {
     /// The objects in which a reference would stay text, for each workload.
     pub(super) unchecked: BTreeMap<Name, BTreeSet<String>>,
     /// The Secrets of ours that no pod writes. Only a proof needs them.
-    pub(super) without_writer: Vec<Name>,
+    pub(super) without_writer: Vec<KnownSecret>,
     pub(super) has_seen_pod: bool,
 }
 
 impl Pods {
-    pub(super) async fn list(cluster: &Cluster, flags: &Flags) -> Result<Self, Error> {
+    pub(super) async fn list(cluster: &Cluster, flags: &Flags, is_for_proof: bool) -> Result<Self, Error> {
         let mut pods = Self::default();
         let parse = |object: &PodObject| {
             pods.has_seen_pod = true;
@@ -31,10 +31,11 @@ impl Pods {
         pods.ours = cluster.pods_and_version(parse).await?.0;
 
         let mut writers = if flags.selector.is_some() { cluster.writers().await? } else { Vec::new() };
-        if flags.prove {
-            let all = Vec::from_iter(pods.ours.iter().chain(&writers));
+        if is_for_proof {
+            let all = Vec::from_iter(pods.ours.iter().chain(&writers).filter(|pod| pod.is_writer()));
             pods.without_writer = cluster.written_secrets().await?;
-            pods.without_writer.retain(|secret| !all.iter().any(|pod| pod.writes(&secret.namespace, &secret.name)));
+            pods.without_writer
+                .retain(|KnownSecret { name, .. }| !all.iter().any(|pod| pod.writes(&name.namespace, &name.name)));
         }
 
         writers.retain(|writer| {

@@ -13,7 +13,7 @@ use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
 
 /// The report has only notes.
 pub(super) async fn ask_sidecars(cluster: &Cluster, flags: &Flags, selection: &Selection) -> Result<Report, Error> {
-    let mut pods = Pods::list(cluster, flags).await?.ours;
+    let mut pods = Pods::list(cluster, flags, false).await?.ours;
     if !selection.includes_all() {
         cluster.read_logs(&mut pods, selection).await;
     }

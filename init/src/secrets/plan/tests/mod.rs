@@ -5,6 +5,7 @@ mod empty;
 pub(crate) mod lines;
 mod parsers;
 mod resolve;
+mod secrets;
 
 use tempfile::TempDir;
 
