@@ -43,7 +43,7 @@
   {{- if regexMatch `\$\{vault:[^}]*$` $unescaped -}}
     {{- fail (print $place ".data." $key " has a reference without its closing }. Write ${vault:PATH#KEY}, or $${vault: for text") -}}
   {{- end -}}
-  {{- range regexFindAll `^\s*vault:[^\s#]+/[^\s#]+#[^\n]+\s*$|\$\{vault:[^\s#}]+#[^}]+` $unescaped -1 -}}
+  {{- range regexFindAll `^\s*vault:[\w~][^\s#]*/[^\s#]+#[^\n]+\s*$|\$\{vault:[^\s#}]+#[^}]+` $unescaped -1 -}}
     {{- if not (regexMatch `(?i)^[^#]*#\S+(\s+(optional|(en|de)code=\w+))*\s*$` .) -}}
       {{- fail (print $place ".data." $key " has an unknown option. Only optional, decode= and encode= can follow a key. Write a space in a reference as %20") -}}
     {{- end -}}
@@ -53,7 +53,7 @@
 
 {{- range $references -}}
   {{- $path := regexReplaceAll `^\s*(\$\{)?(vault:)?([^\s?]*).*` . "${3}" -}}
-  {{- if regexMatch `^/[^/]` $path -}}
+  {{- if regexMatch `^/[^/:][^:]*$` $path -}}
     {{- fail (print $place " reads " $path ". A path in Vault starts with its mount, so remove the first /") -}}
   {{- end -}}
   {{- /* The writer finds each other lease when it reads the secret. */ -}}

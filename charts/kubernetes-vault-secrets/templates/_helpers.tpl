@@ -35,14 +35,24 @@ init/src/writer/input.rs.
 {{- $items := list -}}
 {{- range $name, $secret := .Values.secrets -}}
   {{- if not (kindIs "invalid" $secret) -}}
-    {{- include "kubernetes-vault-secrets.check" (list $name $secret) -}}
-    {{- $stores := list -}}
-    {{- range $key, $value := $secret.data -}}
-      {{- if regexMatch `^vault:.* (format|encode)=pkcs12\b` (trim $value) -}}
-        {{- $stores = append $stores $key -}}
+    {{- /* A later file of values removes a key with null. */ -}}
+    {{- range $map := pick $secret "data" "labels" "annotations" -}}
+      {{- range $key, $value := $map -}}
+        {{- if kindIs "invalid" $value }}{{ $_ := unset $map $key }}{{ end -}}
       {{- end -}}
     {{- end -}}
+    {{- include "kubernetes-vault-secrets.check" (list $name $secret) -}}
+
+    {{- $stores := dict -}}
+    {{- $references := merge (dict "" (print "vault:" $secret.from)) ($secret.data | default dict) -}}
+    {{- if contains "=pkcs12" (toJson $references | lower) -}}
+      {{- range $key, $value := $references -}}
+        {{- $_ := set $stores $key (regexMatch `(?i)vault:.*\s(format|encode)=pkcs12\b` $value) -}}
+      {{- end -}}
+    {{- end -}}
+
     {{- $_ := set $definitions $name (dict
+      "keep" (or $secret.keep $secret.takeOver false)
       "stores" $stores
       "type" ($secret.type | default "Opaque")
       "owner" (print "vault-secret-" $name)

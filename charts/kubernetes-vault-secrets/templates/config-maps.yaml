@@ -6,7 +6,7 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "kubernetes-vault-secrets.metadata" (list $ $definition.owner) }}
 {{- /* The rollback of a failed release must not delete a Secret that was there before. */}}
-{{- if or $definition.takeOver (get $.Values.secrets $name).keep }}
+{{- if $definition.keep }}
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
@@ -21,8 +21,8 @@ kind: ConfigMap
 {{ include "kubernetes-vault-secrets.metadata" (list $ "") }}
   annotations: {pod.boostport.com/vault-references: allowed}
 data:
-  {{- /* JSON keeps each line break at the end of a text. */}}
+  {{- /* JSON keeps each line break at the end of a text. YAML would take an unescaped U+0085 for one. */}}
   {{- range $key, $text := . }}
-  {{ toJson $key }}: {{ toJson $text }}
+  {{ toJson $key }}: {{ toJson $text | replace "\u0085" "\\u0085" }}
   {{- end }}
 {{- end }}

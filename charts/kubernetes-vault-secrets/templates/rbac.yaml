@@ -19,7 +19,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [kubernetes-vault-written-secrets]
-    verbs: [create, patch]
+    verbs: [create, get, patch]
   - apiGroups: [""]
     resources: [events]
     verbs: [create]

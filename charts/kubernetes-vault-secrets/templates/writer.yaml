@@ -10,9 +10,14 @@
 {{- end -}}
 
 {{- /* Linux starts no program with a variable of 128 KiB. */ -}}
-{{- $definitions := toJson $plan.definitions | replace "$" "\\u0024" -}}
+{{- $definitions := toJson $plan.definitions | replace "$" "\\u0024" | replace "\u0085" "\\u0085" -}}
 {{- if gt (max (len $definitions) (join "\n" $plan.lines | len)) 120000 -}}
   {{- fail "The names, labels and annotations of all entries, or their paths, have more than 120 kB. Move some entries to another release" -}}
+{{- end -}}
+
+{{- /* The admission policy describes each mounted key in a line of one variable. */ -}}
+{{- if or (gt (len $plan.items) 1024) (gt (add (toJson $plan.items | len) (mul (len $plan.items) (add 20 (len $name)))) 98000) -}}
+  {{- fail "The entries have too many keys in `data` for one pod. Use `from` for whole secrets, or move some entries to another release" -}}
 {{- end -}}
 
 {{- $login := print "pod.boostport.com/vault-" (empty .Values.role | ternary "approle" "role") -}}

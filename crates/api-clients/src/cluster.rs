@@ -15,11 +15,11 @@ use http::{Method, Request, Response, StatusCode};
 use kube::Client;
 use kube::client::Body;
 use references::encode;
-use references::pod::{WRITER_LABEL, WRITTEN_SECRETS};
+use references::pod::{KEPT, WRITER_LABEL, WRITTEN_SECRETS};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use verdicts::{KnownSecret, Name, OWNER_PREFIX, Pod, PodObject};
+use verdicts::{KnownSecret, Name, OWNER_PREFIX, Pod, PodObject, Trace};
 use zeroize::Zeroizing;
 
 pub use self::events::{PodEvent, WatchError};
@@ -80,7 +80,7 @@ impl Cluster {
     }
 
     pub async fn written_secrets(&self) -> Result<Vec<KnownSecret>, Error> {
-        let mut secrets: BTreeMap<Name, bool> = BTreeMap::new();
+        let mut secrets: BTreeMap<Name, Trace> = BTreeMap::new();
         let path = format!("/api/v1/{}configmaps?labelSelector={}", self.scope, encode(WRITER_LABEL));
         let add = |object: Value| {
             let field = |name| object["metadata"][name].as_str().unwrap_or_default();
@@ -91,19 +91,21 @@ impl Cluster {
             };
 
             if field("name") == WRITTEN_SECRETS {
-                let names = object["data"].as_object().into_iter().flat_map(|data| data.keys());
-                names.for_each(|name| _ = secrets.entry(secret(name)).or_default());
+                for (name, value) in object["data"].as_object().into_iter().flatten() {
+                    secrets.entry(secret(name)).or_insert(if value == KEPT { Trace::Kept } else { Trace::Removed });
+                }
             }
 
             // The other ConfigMap of a release has its texts.
             let is_owner = object["data"]["purpose"].is_string();
-            secrets
-                .extend(field("name").strip_prefix(OWNER_PREFIX).filter(|_| is_owner).map(|name| (secret(name), true)));
+            secrets.extend(
+                field("name").strip_prefix(OWNER_PREFIX).filter(|_| is_owner).map(|name| (secret(name), Trace::Owner)),
+            );
             Ok(())
         };
 
         self.visit_pages(&path, add).await.map_err(|why| Error::List("configmaps", why))?;
-        Ok(secrets.into_iter().map(|(name, has_owner)| KnownSecret { name, has_owner }).collect())
+        Ok(secrets.into_iter().map(|(name, trace)| KnownSecret { name, trace }).collect())
     }
 
     pub fn replace_client(&self, client: &Client) {

@@ -26,6 +26,9 @@ pub const WRITER_LABEL: &str = "app.kubernetes.io/name=kubernetes-vault-secrets"
 /// because a pod keeps its variables after their Secret is deleted.
 pub const WRITTEN_SECRETS: &str = "kubernetes-vault-written-secrets";
 
+/// A name has this value there if its Secret outlasts its entry.
+pub const KEPT: &str = "kept";
+
 pub struct PodView<'a> {
     pub annotations: &'a BTreeMap<String, String>,
     pub init_containers: Vec<ContainerView<'a>>,

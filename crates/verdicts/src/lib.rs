@@ -45,4 +45,4 @@ pub use self::times::{CLOCK_ERROR_SECONDS, Times};
 pub use self::vault::{Answer, Answers, Content};
 pub use self::verdict::{Advice, State, Verdict};
 pub use self::workloads::{Name, Row, Rows, SecretRow};
-pub use self::written::{KnownSecret, OWNER_PREFIX, Reader, WrittenSecrets};
+pub use self::written::{KnownSecret, OWNER_PREFIX, Reader, Trace, WrittenSecrets};

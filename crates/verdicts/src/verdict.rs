@@ -131,6 +131,7 @@ pub enum Advice {
     AwaitWriter,
     WriterFirst,
     RemovedSecret,
+    KeptSecret,
     AwaitRenewal,
     Starting,
     NoSummary,
@@ -220,6 +221,9 @@ impl Advice {
             }
             Self::RemovedSecret => {
                 "Replace these pods with pods that do not read that Secret. If another program writes it now, restart them, and then delete its name from the ConfigMap kubernetes-vault-written-secrets."
+            }
+            Self::KeptSecret => {
+                "Check that this Secret is gone, or that another program has replaced its values. Then delete its name from the ConfigMap kubernetes-vault-written-secrets."
             }
             Self::AwaitRenewal => {
                 "Try again later, because the sidecar is replacing these credentials. If they stay, the log of vault-keep has the cause and the remedy."

@@ -39,8 +39,17 @@ pub struct WrittenSecrets(BTreeMap<(String, String), Vec<JudgedSecret>>);
 /// A Secret that a writer has or had. The role `view` cannot list Secrets, so this comes from ConfigMaps.
 pub struct KnownSecret {
     pub name: Name,
-    /// Without its owner, the Secret was deleted, or belongs to another program now.
-    pub has_owner: bool,
+    pub trace: Trace,
+}
+
+/// What the ConfigMaps show of a Secret.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Trace {
+    /// Kubernetes has deleted it with its owner.
+    Removed,
+    /// It was meant to stay. The user has deleted its owner, and may have left the Secret behind.
+    Kept,
+    Owner,
 }
 
 struct JudgedSecret {
@@ -165,18 +174,22 @@ impl WrittenSecrets {
         }
     }
 
-    /// Returns the verdict for the Secret itself, if it is still ours.
+    /// Returns the verdict for the Secret itself, if it may still exist.
     pub fn add_without_writer(&mut self, secret: &KnownSecret) -> Option<Verdict> {
         let Name { namespace, name, .. } = &secret.name;
-        let of_reader = if secret.has_owner {
+        let of_reader = if secret.trace == Trace::Owner {
             may_be_old(name)
         } else {
             Verdict::doubt(format!("it may have values of the removed Secret {name}"), Advice::RemovedSecret)
         };
         self.0.insert((namespace.clone(), name.clone()), vec![JudgedSecret { path: None, since: Err(of_reader) }]);
 
-        let detail = "no pod writes it, so it may have old values";
-        secret.has_owner.then(|| Verdict::new(State::Unknown, detail, Advice::StartWriter))
+        let (detail, advice) = match secret.trace {
+            Trace::Removed => return None,
+            Trace::Kept => ("it may still exist, with old values", Advice::KeptSecret),
+            Trace::Owner => ("no pod writes it, so it may have old values", Advice::StartWriter),
+        };
+        Some(Verdict::new(State::Unknown, detail, advice))
     }
 
     /// `object` is `secret/NAME` or `configmap/NAME`.

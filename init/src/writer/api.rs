@@ -7,8 +7,9 @@ use std::time::Duration;
 use crypto::KeyExchange;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
-use references::pod::{WRITER_LABEL, WRITTEN_SECRETS};
-use serde_json::{Map, Value, json};
+use references::pod::{KEPT, WRITER_LABEL, WRITTEN_SECRETS};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -40,13 +41,13 @@ pub(super) const MANAGER: &str = "kubernetes-vault";
 pub(super) struct Failure {
     /// Whole sentences, of which the first is the cause.
     pub(super) text: String,
-    /// The Secret has changed since it was read.
-    pub(super) is_conflict: bool,
+    /// It is `None` unless the API server has refused a request.
+    pub(super) status: Option<StatusCode>,
 }
 
 impl From<String> for Failure {
     fn from(text: String) -> Self {
-        Self { text, is_conflict: false }
+        Self { text, status: None }
     }
 }
 
@@ -111,16 +112,29 @@ impl Api {
         self.send(Method::GET, &format!("configmaps/{name}"), "", &Value::Null).await
     }
 
-    /// An apply creates the ConfigMap. It cannot have the names, because it would remove those of earlier pods.
-    pub(super) async fn record_names(&mut self, names: &[String]) -> Result<(), Failure> {
-        let path = format!("configmaps/{WRITTEN_SECRETS}?fieldManager={MANAGER}");
-        let labels = BTreeMap::from_iter(WRITER_LABEL.split_once('='));
-        let empty =
-            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": WRITTEN_SECRETS, "labels": labels}});
-        let data = Map::from_iter(names.iter().map(|name| (name.clone(), "".into())));
+    /// A proof finds the Secret and its readers by this name, also after its entry is gone.
+    pub(super) async fn record_name(&mut self, name: &str, is_kept: bool) -> Result<(), Failure> {
+        // Otherwise the API server would try each patch again after each other one.
+        static ONE_PATCH: Mutex<()> = Mutex::const_new(());
 
-        self.send(Method::PATCH, &path, APPLY, &empty).await?;
-        self.send(Method::PATCH, &path, MERGE, &json!({"data": data})).await.map(drop)
+        let value = if is_kept { KEPT } else { "" };
+        let exists = match self.config_map(WRITTEN_SECRETS).await {
+            Ok(record) if record["data"][name] == value => return Ok(()),
+            Err(failure) if failure.status != Some(StatusCode::NOT_FOUND) => return Err(failure),
+            result => result.is_ok(),
+        };
+
+        let _turn = ONE_PATCH.lock().await;
+        let path = format!("configmaps/{WRITTEN_SECRETS}?fieldManager={MANAGER}");
+        if !exists {
+            // This has no name, because the next apply would remove it.
+            let metadata =
+                json!({"name": WRITTEN_SECRETS, "labels": BTreeMap::from_iter(WRITER_LABEL.split_once('='))});
+            let empty = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+            self.send(Method::PATCH, &path, APPLY, &empty).await?;
+        }
+
+        self.send(Method::PATCH, &path, MERGE, &json!({"data": {name: value}})).await.map(drop)
     }
 
     pub(super) async fn add_event(&mut self, reason: &str, message: &str) -> Result<(), Failure> {
@@ -170,7 +184,7 @@ impl Api {
         let message = String::from_iter(message.unwrap_or(reply.status.as_str()).chars().take(MESSAGE_CHARS_MAX));
         Err(Failure {
             text: format!("The API server refuses the request: {}.", message.trim_end_matches('.')),
-            is_conflict: reply.status == StatusCode::CONFLICT,
+            status: Some(reply.status),
         })
     }
 

@@ -21,13 +21,13 @@ use references::summary::{Since, Written};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::Signal;
-use tokio::sync::{OnceCell, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::input::Input;
 use self::secret::{Definition, Secret};
 pub(crate) use self::status::{Status, problem};
-use self::task::{Names, Outcome};
+use self::task::Outcome;
 use crate::exit::{Cause, ExitError};
 use crate::files::directory::Directory;
 use crate::secrets::write_files::{Errors, read_new_generation, unpack};
@@ -51,12 +51,10 @@ pub(crate) async fn run(path: &Path, mut sigterm: Signal) -> Result<(), ExitErro
     let (sender, mut outcomes) = mpsc::channel(SECRETS_MAX);
     let mut tasks = JoinSet::new();
     let mut slots = BTreeMap::new();
-    let definitions = definitions()?;
-    let names = Arc::new(Names { all: definitions.keys().cloned().collect(), recorded: OnceCell::new() });
-    for (name, definition) in definitions {
+    for (name, definition) in definitions()? {
         let (input, inputs) = watch::channel(Arc::new(Input::Unread));
         let secret = Secret::new(name.clone(), definition);
-        tasks.spawn(Box::pin(task::run(secret, Arc::clone(&names), inputs, sender.clone())));
+        tasks.spawn(Box::pin(task::run(secret, inputs, sender.clone())));
         slots.insert(name, Slot { input, result: None });
     }
 

@@ -2,6 +2,8 @@
 //!
 //! Must never happen: a write that changes nothing, or a write to a Secret of others that the user has not asked for.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use references::summary::Since;
@@ -35,8 +37,10 @@ pub(super) struct Definition {
     take_over: bool,
     /// It changes with the entry's references.
     checksum: String,
-    /// These keys have a keystore or a truststore that the sidecar has made.
-    stores: Vec<String>,
+    /// The Secret outlasts its entry.
+    pub(super) keep: bool,
+    /// Whether the sidecar makes a keystore or a truststore for each key. The empty key stands for those of `from`.
+    stores: BTreeMap<String, bool>,
 }
 
 pub(super) struct Secret {
@@ -70,13 +74,15 @@ impl Secret {
 
     /// Each pod makes its keystores with other random salts. The Secret keeps a store that has the same certificates.
     pub(super) fn with_known_stores(&self, data: &Data, found: &Value) -> Data {
-        let known = if self.delivered.is_empty() { found["data"].as_object() } else { Some(&self.delivered) };
+        // With other references, a store may have the same certificates, and another key or alias.
+        let of_earlier_pod = self.sources_since(found).and(found["data"].as_object());
+        let known = if self.delivered.is_empty() { of_earlier_pod } else { Some(&self.delivered) };
+        let stores = &self.definition.stores;
         let certificates = |store: &Value| certificates_in(&STANDARD.decode(store.as_str()?).ok()?);
 
         let mut data = data.clone();
-        for key in &self.definition.stores {
-            if let Some((new, old)) = data.get_mut(key).zip(known.and_then(|known| known.get(key)))
-                && new != old
+        for (key, new) in data.iter_mut().filter(|(key, _)| stores.get(*key).or(stores.get("")) == Some(&true)) {
+            if let Some(old) = known.and_then(|known| known.get(key)).filter(|old| *old != new)
                 && certificates(old).is_some_and(|old| Some(old) == certificates(new))
             {
                 new.clone_from(old);
@@ -88,13 +94,12 @@ impl Secret {
 
     /// `found` is `null` if the Secret does not exist. Returns `None` if it is as it should be.
     pub(super) fn decide(&mut self, data: &Data, found: &Value) -> Result<Option<Write>, String> {
-        let has_our_owner =
-            owners(found).any(|one| one["kind"] == "ConfigMap" && one["name"] == *self.definition.owner);
+        let has_our_owner = self.has_our_owner(found);
         let has_data = found["data"].as_object() == Some(data);
         let is_repair = self.delivered == *data;
 
         if !found.is_null() {
-            self.check(found, has_our_owner, has_data)?;
+            self.check(found, has_data)?;
         }
 
         // During a replacement of the pod, two writers have different certificates. The one with the newer values wins.
@@ -135,10 +140,23 @@ impl Secret {
         Ok(Some(Write { body, needs_owner: !has_our_owner, is_repair }))
     }
 
-    fn check(&self, found: &Value, has_our_owner: bool, has_data: bool) -> Result<(), String> {
+    fn has_our_owner(&self, found: &Value) -> bool {
+        owners(found).any(|one| one["kind"] == "ConfigMap" && one["name"] == *self.definition.owner)
+    }
+
+    /// Whether the Secret is ours, or may become ours.
+    pub(super) fn may_have(&self, found: &Value) -> bool {
         // A restore from a backup drops the owner, and `kubectl replace` may also drop the annotation.
         let was_ours = revision(found) > 0 || found["metadata"]["uid"] == self.last["metadata"]["uid"];
-        if !(has_our_owner || self.definition.take_over || was_ours && owners(found).next().is_none()) {
+
+        found.is_null()
+            || self.has_our_owner(found)
+            || self.definition.take_over
+            || was_ours && owners(found).next().is_none()
+    }
+
+    fn check(&self, found: &Value, has_data: bool) -> Result<(), String> {
+        if !self.may_have(found) {
             return Err("A Secret with this name exists, and is not ours. To replace its values and its owner, add \
                         takeOver: true to its entry."
                 .to_owned());

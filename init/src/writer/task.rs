@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::StatusCode;
 use references::summary::Since;
 use serde_json::{Value, json};
-use tokio::sync::{OnceCell, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::api::{Api, Failure};
@@ -22,6 +23,9 @@ const QUIET_TIME: Duration = Duration::from_secs(5);
 
 /// A repair after such a pause is the eighth in a row.
 const CONTESTED_PAUSE: Duration = Duration::from_secs(10);
+
+/// When an entry is removed, its pod outlives its permission for some seconds. That needs no Event.
+const REMOVAL_TIME: Duration = Duration::from_secs(5);
 
 /// A watch starts again after this time, because its connection may be dead.
 const WATCH_MAX: Duration = Duration::from_secs(300);
@@ -41,44 +45,36 @@ pub(super) struct Outcome {
     pub(super) result: Result<Since, String>,
 }
 
-/// The names of the pod's Secrets. A proof finds their readers by these, so no Secret is written before they are recorded.
-pub(super) struct Names {
-    pub(super) all: Vec<String>,
-    pub(super) recorded: OnceCell<()>,
-}
-
 struct Task {
     secret: Secret,
-    names: Arc<Names>,
     pause: Duration,
     /// The text and the time of the last Event.
     announced: Option<(String, Instant)>,
 }
 
-pub(super) async fn run(
-    secret: Secret,
-    names: Arc<Names>,
-    mut inputs: watch::Receiver<Arc<Input>>,
-    outcomes: mpsc::Sender<Outcome>,
-) {
-    let mut task = Task { secret, names, pause: PAUSE_MIN, announced: None };
+pub(super) async fn run(secret: Secret, mut inputs: watch::Receiver<Arc<Input>>, outcomes: mpsc::Sender<Outcome>) {
+    let mut task = Task { secret, pause: PAUSE_MIN, announced: None };
     loop {
         let input = Arc::clone(&inputs.borrow_and_update());
         let mut api = None;
         let result = match &*input {
             Input::Unread => None,
-            Input::Failed(text) => Some(Err(text.clone())),
-            Input::Values(data) => Some(task.look(data, &mut api).await.map_err(|failure| failure.text)),
+            Input::Failed(text) => Some(Err(text.clone().into())),
+            Input::Values(data) => Some(task.look(data, &mut api).await),
         };
 
         let looked_at = Instant::now();
         let deadline = looked_at + if matches!(result, Some(Ok(_))) { WATCH_MAX } else { PAUSE_MAX };
         if let Some(result) = result {
+            let may_be_removed = task.pause < REMOVAL_TIME
+                && result.as_ref().is_err_and(|failure| failure.status == Some(StatusCode::FORBIDDEN));
+            let result = result.map_err(|failure| failure.text);
+
             let outcome = Outcome { name: task.secret.name.clone(), input, result: result.clone() };
             if outcomes.send(outcome).await.is_err() {
                 return;
             }
-            task.announce(result.err()).await;
+            task.announce(result.err().filter(|_| !may_be_removed)).await;
         }
 
         let next_look = async {
@@ -111,10 +107,12 @@ impl Task {
 
         for _ in 0..CONFLICTS_MAX {
             let found = api.secret(&self.secret.name).await?;
-            self.names.recorded.get_or_try_init(|| api.record_names(&self.names.all)).await?;
+            if self.secret.may_have(&found) {
+                api.record_name(&self.secret.name, self.secret.definition.keep).await?;
+            }
 
             match self.update(data, found, api).await {
-                Err(failure) if failure.is_conflict => {}
+                Err(failure) if failure.status == Some(StatusCode::CONFLICT) => {}
                 result => return result,
             }
         }

@@ -17,6 +17,7 @@ use crate::rotation::database::kill_leader;
 
 const GITOPS: &str = "docs/gitops.md";
 const CHARTS: &str = "docs/helm-charts.md";
+const SECRETS: &str = "docs/kubernetes-secrets.md";
 const COMMIT: &str =
     "git -C $REPO add . && git -C $REPO -c user.name=test -c user.email=test@example.com commit -qm test";
 const APPLICATIONS: &str = "kubectl -n argocd get applications";
@@ -38,7 +39,11 @@ pub(super) async fn stays_synced(bed: &Testbed) -> Result<()> {
     with_shell(bed, async |shell| {
         write_repository(bed, shell).await?;
         let servers = start_servers(bed, shell).await?;
-        let result = Box::pin(install_and_disturb(bed, shell)).await;
+        let result = Box::pin(async {
+            install_and_disturb(bed, shell).await?;
+            write_secrets(bed, shell).await
+        });
+        let result = result.await;
         if result.is_err() {
             let status = ".items[].status | .conditions, .operationState.message, (.resources[]? | select(.status != \"Synced\"))";
             eprintln!("{}", shell.one(&format!("{APPLICATIONS} -o json | jq -c '{status}'")).await?);
@@ -123,6 +128,27 @@ async fn install_and_disturb(bed: &Testbed, shell: &Shell) -> Result<()> {
     let generation = shell.one("kubectl -n shop get deployment blog -o jsonpath='{.metadata.generation}'").await?;
     ensure!(generation == "2", "the restart was undone or repeated");
     Ok(())
+}
+
+/// A written Secret is no drift, and goes with its entry.
+async fn write_secrets(bed: &Testbed, shell: &Shell) -> Result<()> {
+    let chart = repository().join("charts/kubernetes-vault-secrets");
+    shell.one(&format!("cp -R {chart:?} $REPO && {COMMIT} && vault kv put secret/shop/web password=first")).await?;
+    shell.one("add-application $REPO/kubernetes-vault/values.yaml shop secrets secret/shop/web").await?;
+
+    let shown = block(SECRETS, "argo-cd")?;
+    add_application(bed, shell, &shown.replace("secrets:\n", "secrets:\n          removed: {data: {a: b}}\n")).await?;
+    wait_for(shell, "kubectl -n shop get secrets -o name | xargs", "secret/removed secret/web").await?;
+    let uid = shell.one("kubectl -n shop get secret web -o jsonpath='{.metadata.uid}'").await?;
+
+    add_application(bed, shell, &shown).await?;
+    wait_for(shell, "kubectl -n shop get secret removed", "NotFound").await?;
+    refresh(shell).await?;
+    wait_for(shell, &format!("{APPLICATIONS} secrets | xargs"), "secrets Synced Healthy").await?;
+
+    let found = shell.one("kubectl -n shop get secret web -o jsonpath='{.metadata.uid} {.data.password}'").await?;
+    ensure!(found == format!("{uid} Zmlyc3Q="), "{found}");
+    shell.one("kubectl -n shop get configmap kubernetes-vault-written-secrets").await.map(drop)
 }
 
 async fn add_application(bed: &Testbed, shell: &Shell, shown: &str) -> Result<()> {

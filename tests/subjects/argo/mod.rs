@@ -24,7 +24,7 @@ testbed::cases! {
     Argo: argo_rollouts_small_version_gets_a_warning = evictions::small_version,
     #[pages("docs/references.md")]
     Argo: argo_workflows_gives_only_the_step_its_secrets = workflows::steps,
-    #[pages("docs/gitops.md", "docs/helm-charts.md")]
+    #[pages("docs/gitops.md", "docs/helm-charts.md", "docs/kubernetes-secrets.md")]
     Argo: argo_cd_stays_synced_and_healthy = cd::stays_synced,
 }
 

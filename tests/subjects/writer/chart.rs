@@ -9,7 +9,7 @@ use crate::helpers::helm::helm;
 /// Returns the objects, or Helm's error.
 fn render(values: &Value) -> Result<Result<Vec<Value>, String>> {
     let file = tempfile::NamedTempFile::new()?;
-    std::fs::write(&file, values.to_string())?;
+    std::fs::write(&file, values.to_string().replace('\u{85}', r"\u0085"))?;
     let output =
         helm(&["template", "secrets", "../kubernetes-vault-secrets", "--values", &file.path().to_string_lossy()])?;
 
@@ -25,6 +25,7 @@ fn with(entry: &Value) -> Value {
 
 pub(super) fn refusals() -> Result<()> {
     let whole = json!({"from": "~/shop/web"});
+    let keys = |count: usize, name: &str| Value::from_iter((0..count).map(|n| (format!("{name}{n}"), "text")));
 
     for (values, words) in [
         (json!({"secrets": {"web": whole}}), "Name one login"),
@@ -41,6 +42,8 @@ pub(super) fn refusals() -> Result<()> {
         (with(&json!({"data": {"a": "b ${vault:~/shop/web#a"}})), "without its closing }"),
         (with(&json!({"data": {"a": "vault:~/shop/web#a optinal"}})), "unknown option"),
         (with(&json!({"data": {"a": "b:${vault:~/shop/web#a}${vault:~/shop/web#b encoding=url}"}})), "unknown option"),
+        (with(&json!({"data": keys(1_025, "")})), "too many keys"),
+        (with(&json!({"data": keys(600, &"a".repeat(60))})), "too many keys"),
         (with(&json!({"from": "/secret/shop/web"})), "remove the first /"),
         (with(&json!({"from": "~/shop/web", "labels": {"a": "b c"}})), "not the value of a label"),
         (with(&json!({"from": "~/shop/web", "annotations": {"a": "${vault:~/shop/web#a}"}})), "would stay text"),
@@ -63,10 +66,15 @@ pub(super) fn refusals() -> Result<()> {
         json!({"from": "~/shop/web", "type": "kubernetes.io/tls"}),
         json!({"data": {"username": "a"}, "type": "kubernetes.io/basic-auth"}),
         json!({"data": {"a": "vault:~/a#b optional encode=url\n", "b": "${vault:~/a#b decode=base64} c $${vault:~/a#b c"}}),
+        json!({"data": {"a": "vault::secret/a#b is text", "b": "vault://host/a#b c", "c": "${vault:/secret/a:b}"}}),
+        json!({"data": {"a": "text", "removed": null}, "labels": {"removed": null}}),
         json!({"data": {"a": "vault:8200/v1", "b": "$${vault:secret/a}", "c": "https://example/creds/a"}}),
     ] {
         render(&with(&entry))?.map_err(anyhow::Error::msg)?;
     }
+
+    let objects = render(&with(&json!({"data": {"a": "b\u{85}c"}})))?.map_err(anyhow::Error::msg)?;
+    ensure!(objects.iter().any(|object| object["data"]["web_a"] == "b\u{85}c"), "a text has changed");
     Ok(())
 }
 
@@ -84,7 +92,7 @@ pub(super) fn permissions() -> Result<()> {
     let expected = json!([
         [["secrets"], ["web"], ["create", "list", "patch", "watch"]],
         [["configmaps"], ["vault-secret-web"], ["get"]],
-        [["configmaps"], ["kubernetes-vault-written-secrets"], ["create", "patch"]],
+        [["configmaps"], ["kubernetes-vault-written-secrets"], ["create", "get", "patch"]],
         [["events"], null, ["create"]],
     ]);
     ensure!(rules == expected, "{rules}");

@@ -85,6 +85,10 @@ async fn check_nothing_is_damaged(shell: &Shell) -> Result<()> {
     let found = serde_json::from_str::<Value>(&shell.one(secrets).await?)?;
     ensure!(found == expected, "{found}");
 
+    let record =
+        shell.one("kubectl -n shop get configmap kubernetes-vault-written-secrets -o jsonpath={.data}").await?;
+    ensure!(record.contains("gone") && !record.contains("of-others"), "{record}");
+
     let report = "kubernetes-vault secrets -n shop -o json";
     wait_until_printed(shell, report, r#""state": "failing" ... the Secret of-others is not up to date"#).await?;
     wait_until_printed(shell, "kubectl -n shop get deployment secrets-writer", "0/1").await?;

@@ -12,8 +12,9 @@ use crate::rotation::containers::create_static_role;
 
 const PASSWORD: &str = r#"a"b\c+$d 'é"#;
 
-const WRITE: &str = "vault write -format=json pki/issue/web common_name=bought.example | jq .data > bought.json &&
+const WRITE: &str = "vault write -format=json pki/issue/web common_name=bought.example | jq '.data | .full_chain = .certificate + \"\\n\" + .issuing_ca' > bought.json &&
     vault kv put secret/shop/certificate @bought.json &&
+    jq '{issuing_ca}' bought.json | vault kv put secret/shop/roots - &&
     vault kv put secret/shop/registry username=robot password=@password && vault kv put secret/shop/git token=@password &&
     base64 -d <<< /wAB | base64 | vault kv put secret/shop/binary key=- &&
     vault write auth/kubernetes-vault-jwt/role/applications role_type=jwt token_policies=shop.secrets";
@@ -33,8 +34,10 @@ pub(super) async fn each(bed: &Testbed) -> Result<()> {
             "short": {"type": "kubernetes.io/tls", "from": "pki/issue/web?common_name=short.example&ttl=30s format=tls"},
             "stores": {"data": {
                 "key.p12": "vault:secret/shop/certificate format=pkcs12",
-                "trust.p12": "vault:secret/shop/certificate#issuing_ca encode=pkcs12",
+                "trust.p12": "${vault:secret/shop/certificate#issuing_ca encode=pkcs12}",
             }},
+            "whole-stores": {"from": "secret/shop/roots encode=pkcs12"},
+            "other-store": {"data": {"a.p12": "vault:secret/shop/certificate format=pkcs12"}},
             "optional": {"data": {"always": "text", "maybe": "vault:secret/shop/later#key optional"}},
         });
         add_values(shell, &json!({"approle": "", "role": "applications", "refreshInterval": "2s", "secrets": secrets})).await?;
@@ -104,16 +107,25 @@ async fn check_changes(shell: &Shell, postgres: &Postgres) -> Result<()> {
     shell.one("kubernetes-vault secrets -n shop secret/shop/ --prove --wait 30s").await?;
 
     shell.one("kubectl -n shop label secret repository of-others=stays").await?;
+    // This has the same certificates as the keystore, but not its key.
+    let truststore = "vault:secret/shop/certificate#full_chain encode=pkcs12";
     delete_value_in(shell, "secrets.yaml", "/secrets/repository", "labels").await?;
-    add_values(shell, &json!({"secrets": {"web": {"keep": true}}})).await?;
+    add_values(shell, &json!({"secrets": {"web": {"keep": true}, "other-store": {"data": {"a.p12": truststore}}}}))
+        .await?;
     install(shell).await?;
     wait_for(shell, "repository", ".metadata.labels", r#"{"of-others":"stays"}"#).await?;
 
-    ensure!(field(shell, "stores", REVISION).await? == "1", "the new pod has written equal keystores");
+    for (secret, revision) in [("stores", "1"), ("whole-stores", "1"), ("other-store", "2")] {
+        ensure!(field(shell, secret, REVISION).await? == revision, "{secret} should have the revision {revision}");
+    }
+
     shell.one("vault write -format=json pki/issue/web common_name=next | jq .data | vault kv put secret/shop/certificate -").await?;
     wait_for(shell, "stores", REVISION, "2").await?;
 
     shell.one("helm -n shop uninstall secrets").await?;
     wait_until_printed(shell, "echo \"<$(kubectl -n shop get secrets -o name)>\"", "<secret/web>").await?;
-    wait_until_printed(shell, "kubernetes-vault secrets -n shop --prove", "Secret/web ... no pod writes it").await
+    wait_until_printed(shell, "kubernetes-vault secrets -n shop --prove", "Secret/web ... no pod writes it").await?;
+
+    shell.one("kubectl -n shop delete configmap vault-secret-web --cascade=orphan").await?;
+    wait_until_printed(shell, "kubernetes-vault secrets -n shop --prove", "Secret/web ... it may still exist").await
 }

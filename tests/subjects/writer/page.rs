@@ -19,6 +19,8 @@ const AS_VIEWER: &str = "kubectl -n shop create serviceaccount viewer &&
     kubectl config view --raw --flatten -o json |
     jq --arg token \"$(kubectl -n shop create token viewer)\" '.users[0].user = {token: $token}' > viewer.json";
 
+const RECORD: &str = "kubernetes-vault-written-secrets";
+
 const PROVE: &str = "kubernetes-vault secrets -n shop secret/shop/web --prove --kubeconfig viewer.json";
 
 pub(super) async fn follow(bed: &Testbed) -> Result<()> {
@@ -36,6 +38,10 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
             wait_for(shell, "web", ".data", FIRST).await?;
         }
 
+        // The next look at a Secret records its name again.
+        shell.one(&format!("kubectl -n shop delete configmap {RECORD} && kubectl -n shop delete secret web")).await?;
+        wait_until_printed(shell, &format!("kubectl -n shop get configmap {RECORD} -o yaml"), "web:").await?;
+
         proof(shell).await?;
 
         let version = field(shell, "web", ".metadata.resourceVersion").await?;
@@ -44,6 +50,8 @@ pub(super) async fn follow(bed: &Testbed) -> Result<()> {
         install(shell).await?;
         wait_until_printed(shell, "kubectl -n shop get secret other", "NotFound").await?;
         ensure!(field(shell, "web", ".metadata.resourceVersion").await? == version, "an equal Secret was written");
+        let events = shell.all(&steps(PAGE, "events")?).await?;
+        ensure!(!events.contains("forbidden"), "{events}");
 
         shell.one("kubectl -n shop scale deployment/secrets-writer --replicas=0").await?;
         wait_until_printed(shell, PROVE, "Deployment/web 1/1 unproven - it reads the Secret web, which may be old Secret/web 0/0 unknown - no pod writes it ... Not proven.").await?;

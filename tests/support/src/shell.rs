@@ -72,7 +72,7 @@ impl Shell {
         ensure!(copied.success(), "cp: {copied}");
         // `release/chart` adds this example to the chart that users get.
         let sample = root.join("deploy/sample-app/token/deployment.yaml");
-        symlink(sample, images.join("kubernetes-vault/examples/sample-app.yaml"))?;
+        std::fs::copy(sample, images.join("kubernetes-vault/examples/sample-app.yaml"))?;
 
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin)?;

@@ -2,7 +2,7 @@
 //! second 300, and pods that read it.
 
 use super::*;
-use crate::{KnownSecret, Reader, SecretPath, WrittenSecrets};
+use crate::{KnownSecret, Reader, SecretPath, Trace, WrittenSecrets};
 
 fn writer() -> Value {
     let mut pod = with_sidecar(0, 101);
@@ -120,10 +120,10 @@ fn failure_of_another_secret_leaves_the_reader_alone() {
 fn reader_of_a_secret_without_a_writer_is_never_proven() {
     let reader = with_env_from(900);
 
-    for (has_owner, of_secret) in [(true, Some(Unknown)), (false, None)] {
+    for (trace, of_secret) in [(Trace::Owner, Some(Unknown)), (Trace::Kept, Some(Unknown)), (Trace::Removed, None)] {
         let mut secrets = WrittenSecrets::default();
         let name = crate::Name { name: "db".to_owned(), ..reader.name.clone() };
-        let verdict = secrets.add_without_writer(&KnownSecret { name, has_owner });
+        let verdict = secrets.add_without_writer(&KnownSecret { name, trace });
 
         assert_eq!(verdict.map(|verdict| verdict.state), of_secret);
         assert_eq!(Vec::from_iter(secrets.of_reader(&reader).iter().map(|verdict| verdict.state)), [Unproven]);

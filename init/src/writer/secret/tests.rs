@@ -1,7 +1,7 @@
 use super::*;
 
 fn secret(take_over: bool) -> Secret {
-    let definition = json!({"type": "Opaque", "owner": "of-web", "labels": {"a": "b"}, "annotations": {}, "takeOver": take_over, "checksum": "ab", "stores": []});
+    let definition = json!({"type": "Opaque", "owner": "of-web", "labels": {"a": "b"}, "annotations": {}, "takeOver": take_over, "checksum": "ab", "keep": false, "stores": {}});
 
     Secret::new("web".to_owned(), serde_json::from_value(definition).unwrap())
 }
