@@ -64,7 +64,10 @@ impl ReportMetrics {
             reports: metrics.counters(metric("reports_total", "Reports of keep, by result.").by(REPORT_RESULTS))?,
             restarts: metrics
                 .counters(metric("restarts_total", "Attempts to restart a workload.").by(RESTART_RESULTS))?,
-            rollouts: metrics.gauge(metric("restarts_in_flight", "On the leader: rollouts that have not finished."))?,
+            rollouts: metrics.gauge(metric(
+                "restarts_in_flight",
+                "On the leader: rollouts that it has started, and has not yet seen to finish.",
+            ))?,
             often_restarted: metrics.gauge(metric(
                 "often_restarted_workloads",
                 "On the leader: workloads that it has restarted seven times or more in the last hour.",

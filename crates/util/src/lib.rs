@@ -10,4 +10,5 @@ pub mod files;
 pub mod log_limit;
 pub mod output;
 pub mod print;
+pub mod recent;
 pub mod runtime;

@@ -16,6 +16,9 @@ pub const ACCEPTED: u16 = 204;
 /// A header of [`ACCEPTED`]: a restart will replace the pod, as far as the leader knows.
 pub const RESTART_HEADER: &str = "kubernetes-vault-restart";
 
+/// A header of [`ACCEPTED`]: the pod is not ready, and no rollout would replace it. So it should restart its containers.
+pub const IN_PLACE_HEADER: &str = "kubernetes-vault-restart-in-place";
+
 /// A header of [`ACCEPTED`], with a [`Restartable`] as its value.
 pub const RESTARTABLE_HEADER: &str = "kubernetes-vault-restartable";
 

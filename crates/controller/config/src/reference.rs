@@ -157,7 +157,7 @@ pub const KEYS: &[Key] = &[
         "restarts the workloads of pods with outdated secrets. It needs `calls.address`, and the permissions and the \
          policy of the chart",
     ),
-    key("restarts.inFlight", Kind::Number, Fallback::Value("10"), "5").new_key("rollouts at the same time: 1 to 100"),
+    key("restarts.inFlight", Kind::Number, Fallback::Words("no limit"), "5").new_key("rollouts at the same time: 1 to 100"),
     key("restarts.interval", Kind::Duration, Fallback::Words("five quick restarts, then one a minute"), "10m")
         .new_key("the least time between two restarts of one workload: 1s to 24h"),
     key("restarts.rollouts", Kind::Flag, Fallback::Value("false"), "true").new_key("also restarts Argo Rollouts"),

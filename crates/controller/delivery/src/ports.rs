@@ -57,7 +57,7 @@ pub struct ReadError(pub String);
 #[async_trait]
 pub trait Workloads: Send + Sync {
     /// `None` if the pod is gone, or is being deleted.
-    async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem>;
+    async fn origin(&self, pod: &PodRef) -> Result<Option<(Pod, Origin)>, Problem>;
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle>;
 

@@ -1,6 +1,6 @@
 //! Finds the workload of a pod, and restarts it: [`KubeWorkloads`] implements [`Workloads`].
 //!
-//! RBAC cannot limit a patch to one annotation, so an admission policy does. A dry run checks before each patch that the
+//! RBAC cannot limit a patch to one annotation, so an admission policy does. Before a patch, a dry run checks that the
 //! policy refuses any other change. Reading the policy would not show that it is active, or that it matches this user.
 
 mod argo_rollout;
@@ -9,17 +9,22 @@ mod fields;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::access::{AccessError, answered};
+use super::slim_pod::SlimPod;
 use super::unserved::pod_api;
 use delivery::ports::Workloads;
 use domain::ids::{PodRef, Timestamp};
+use domain::pod::Pod;
 use domain::problem::Problem;
 use domain::restart::{Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, RestartLimits, Workload};
+use util::recent::Recent;
 
 /// In each message of the chart's policy.
 const GUARD_MESSAGE: &str = "kubernetes-vault may change only";
@@ -33,11 +38,15 @@ const OLD_PODS_MAX: u32 = 200;
 pub struct KubeWorkloads {
     client: kube::Client,
     allows_rollouts: bool,
+    /// The owner of each ReplicaSet. The replicas of a workload report at about the same time.
+    owners: Recent<Owner, Owner>,
+    /// The namespaces and kinds for which the policy has refused a dry run.
+    guarded: Recent<(Arc<str>, OwnerKind), ()>,
 }
 
 impl KubeWorkloads {
     pub fn new(client: kube::Client, limits: RestartLimits) -> Self {
-        Self { client, allows_rollouts: limits.allows_rollouts }
+        Self { client, allows_rollouts: limits.allows_rollouts, owners: Recent::default(), guarded: Recent::default() }
     }
 
     fn api(&self, owner: &Owner) -> Api<DynamicObject> {
@@ -56,6 +65,10 @@ impl KubeWorkloads {
         Ok(json!(object))
     }
 
+    async fn pods(&self, namespace: &str, params: &ListParams) -> Result<Value, AccessError> {
+        Ok(json!(answered(pod_api(&self.client, Some(namespace)).list(params)).await?))
+    }
+
     /// The Deployment or Rollout of a ReplicaSet. Any other owner is the workload itself.
     async fn workload_of(&self, owner: Owner) -> Result<Owner, Obstacle> {
         if owner.kind != OwnerKind::ReplicaSet {
@@ -63,7 +76,8 @@ impl KubeWorkloads {
         }
 
         let kinds = [OwnerKind::Deployment, OwnerKind::Rollout];
-        let workload = decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &kinds)?;
+        let read = async { decode::owner(&owner.namespace, &self.get(&owner).await?["metadata"], &kinds) };
+        let workload = self.owners.get_or(owner.clone(), read).await?;
         if workload.kind == OwnerKind::Rollout && !self.allows_rollouts {
             return Err(Obstacle::RolloutsDisabled);
         }
@@ -75,11 +89,10 @@ impl KubeWorkloads {
     async fn may_have_ready_old_pod(&self, daemon_set: &Owner, object: &Value) -> Result<bool, Obstacle> {
         let Some(selector) = decode::old_pods_selector(object) else { return Ok(true) };
         let params = ListParams::default().labels(&selector).limit(OLD_PODS_MAX);
-        let list = answered(pod_api(&self.client, Some(&daemon_set.namespace)).list(&params))
-            .await
-            .map_err(|error| obstacle(&error))?;
-        let has_more = list.metadata.continue_.is_some_and(|token| !token.is_empty());
-        let mut origins = list.items.iter().map(|pod| origin_of(&daemon_set.namespace, pod));
+        let list = self.pods(&daemon_set.namespace, &params).await.map_err(|error| obstacle(&error))?;
+        let has_more = list["metadata"]["continue"].as_str().is_some_and(|token| !token.is_empty());
+        let pods = list["items"].as_array().into_iter().flatten();
+        let mut origins = pods.map(|pod| decode::origin(&daemon_set.namespace, pod));
         Ok(has_more || origins.any(|origin| origin.is_ready && origin.owner.as_ref() == Ok(daemon_set)))
     }
 
@@ -110,24 +123,25 @@ impl KubeWorkloads {
 
 #[async_trait]
 impl Workloads for KubeWorkloads {
-    async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem> {
+    async fn origin(&self, pod: &PodRef) -> Result<Option<(Pod, Origin)>, Problem> {
         // The controller may list pods, but not get them.
         let by_name = ListParams::default().fields(&format!("metadata.name={}", pod.name));
-        let list = answered(pod_api(&self.client, Some(&pod.namespace)).list(&by_name)).await;
-        let mut found = list.map_err(|error| error.problem())?.items.into_iter();
-        let Some(object) = found.find(|other| other.metadata.uid.as_deref() == Some(pod.uid.as_str())) else {
-            return Ok(None);
-        };
-        if object.metadata.deletion_timestamp.is_some() {
+        let listed = self.pods(&pod.namespace, &by_name).await.map_err(|error| error.problem())?;
+        let mut pods = listed["items"].as_array().into_iter().flatten();
+        let Some(object) = pods.find(|other| other["metadata"]["uid"] == pod.uid.as_str()) else { return Ok(None) };
+
+        let found = SlimPod::deserialize(object).ok().and_then(|slim| slim.into_pod().ok());
+        let found = found.ok_or_else(|| Problem::from("the pod cannot be decoded"))?;
+        if found.deleting {
             return Ok(None);
         }
 
-        let mut origin = origin_of(&pod.namespace, &object);
+        let mut origin = decode::origin(&pod.namespace, object);
         if let Ok(owner) = origin.owner {
             origin.owner = self.workload_of(owner).await;
         }
 
-        Ok(Some(origin))
+        Ok(Some((found, origin)))
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {
@@ -154,7 +168,7 @@ impl Workloads for KubeWorkloads {
 
     async fn restart(&self, workload: &Workload, now: Timestamp) -> Result<Option<Workload>, Obstacle> {
         let reference = &workload.reference;
-        self.check_guard(reference).await?;
+        self.guarded.get_or((reference.namespace.clone(), reference.kind), self.check_guard(reference)).await?;
 
         // Argo Rollouts copies whole seconds to its status, and restarts until both times are equal.
         let fraction = if reference.kind == OwnerKind::Rollout { now.0 % 1_000 } else { 0 };
@@ -170,10 +184,6 @@ impl Workloads for KubeWorkloads {
             Err(error) => Err(obstacle(&error)),
         }
     }
-}
-
-fn origin_of(namespace: &str, pod: &Pod) -> Origin {
-    decode::origin(namespace, &json!({"metadata": pod.metadata, "spec": pod.spec, "status": pod.status}))
 }
 
 fn spec_with(kind: OwnerKind, restarted_at: &str) -> Value {

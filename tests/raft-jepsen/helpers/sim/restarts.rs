@@ -152,20 +152,20 @@ impl Api {
 
 #[async_trait]
 impl Workloads for Api {
-    async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem> {
+    async fn origin(&self, pod: &PodRef) -> Result<Option<(Pod, Origin)>, Problem> {
         self.reach().await.map_err(|obstacle| obstacle.problem())?;
         let name: Arc<str> = "web".into();
         let owner = Owner { namespace: pod.namespace.clone(), kind: OwnerKind::Deployment, uid: name.clone(), name };
         let restarted_at = timestamp(numbers(&pod.name).0.into());
 
         // No client undoes a restart here, so the pod's age does not matter.
-        Ok(Some(Origin {
+        let origin = Origin {
             owner: Ok(owner),
             restarted_at,
             created: Timestamp(u64::MAX),
-            is_ready: true,
-            start_time: None,
-        }))
+            ..Origin::blocked(Obstacle::NoOwner)
+        };
+        Ok(Some((self::pod(&pod.name), origin)))
     }
 
     async fn read(&self, owner: &Owner) -> Result<Workload, Obstacle> {

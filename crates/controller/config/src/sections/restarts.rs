@@ -12,9 +12,8 @@ const INTERVAL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::fr
 
 /// `None` unless they are enabled.
 pub(crate) fn read(section: &Section<'_>, accepts_calls: bool, cx: &mut Context<'_>) -> Option<RestartLimits> {
-    let defaults = RestartLimits::default();
     let limits = RestartLimits {
-        in_flight: in_flight(section, "rollouts", RestartLimits::MAX_IN_FLIGHT, cx).unwrap_or(defaults.in_flight),
+        in_flight: in_flight(section, "rollouts", RestartLimits::MAX_IN_FLIGHT, cx),
         interval: section.text("interval", cx).and_then(|setting| parse_time(&setting, &INTERVAL, cx)),
         allows_rollouts: section.flag("rollouts", cx),
     };

@@ -73,7 +73,7 @@ fn restarts_are_off_unless_enabled() {
     let with = |flow: &str| format!("{MINIMAL}{calls}\nrestarts: {{{flow}}}\n");
     assert_eq!(accept(&with("inFlight: 2")).restarts, None);
     let limits = accept(&with("enabled: true, inFlight: 2, interval: 1h")).restarts.unwrap();
-    assert_eq!((limits.in_flight, limits.interval), (2, Some(Duration::from_hours(1))));
+    assert_eq!((limits.in_flight, limits.interval), (Some(2), Some(Duration::from_hours(1))));
     assert_eq!(accept(&with("enabled: true")).restarts.unwrap().interval, None);
     assert_eq!(problem_keys(&with("inFlight: 101, interval: 0s")), ["restarts.inFlight", "restarts.interval"]);
 }

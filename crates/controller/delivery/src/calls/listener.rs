@@ -156,6 +156,9 @@ impl CallListener {
                 if answer.keeps_files {
                     response.headers_mut().insert(report::RESTART_HEADER, HeaderValue::from_static("under-way"));
                 }
+                if answer.restarts_in_place {
+                    response.headers_mut().insert(report::IN_PLACE_HEADER, HeaderValue::from_static("now"));
+                }
                 response
             }
             Err(error) => {

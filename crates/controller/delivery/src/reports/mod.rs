@@ -36,9 +36,6 @@ use domain::report::{self, Answer, ReportStatus, Summary, Table};
 use domain::restart::{Obstacle, Origin, RestartLimits, Scheduler};
 use util::log_limit::LogLimit;
 
-/// With restarts, the report of an outdated pod reads the pod, its readiness and owner, and its ReplicaSet.
-const READS_WITH_RESTARTS: u32 = 3;
-
 /// A round looks at all reports, so a flood must not cause one for each. The pause after it grows with their number.
 const PAUSE_PER_REPORT: Duration = Duration::from_millis(1);
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(200);
@@ -81,7 +78,7 @@ impl Reports {
     pub async fn run(&self, ports: Ports, leadership: Leadership, restarts: Option<Restarts>) {
         let session = Arc::new(Session {
             table: Mutex::new(Table::new(ports.clock.now())),
-            reads: ReadQueue::new(if restarts.is_some() { READS_WITH_RESTARTS } else { 1 }),
+            reads: ReadQueue::new(),
             ports,
             leadership,
             restarts,
@@ -150,9 +147,9 @@ impl Session {
         });
 
         let _turn = self.reads.wait_for_turn(deadline).await.ok_or_else(busy)?;
-        let pod = self.reads.timed(self.read_pod(&caller.pod)).await?;
+        let now = self.ports.clock.now();
+        let (pod, origin) = self.reads.timed(self.read(&caller.pod, report.outdated)).await?;
         let role = self.authorize(caller, from, &pod, now)?;
-        let origin = if report.outdated { Some(self.read_origin(&caller.pod).await?) } else { None };
 
         let mut table = self.table.lock();
         self.arrivals.admit(uid, deadline)?;
@@ -171,16 +168,16 @@ impl Session {
         report::authorize(caller, from, pod, &self.ports.rules.borrow(), now)
     }
 
-    async fn read_pod(&self, pod: &PodRef) -> Result<Arc<Pod>, CallError> {
-        let found = self.ports.feed.read(&pod.namespace, &pod.name).await;
-        found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.map(Arc::new).ok_or(CallError::Gone)
-    }
+    /// Only an outdated pod has an origin.
+    async fn read(&self, pod: &PodRef, is_outdated: bool) -> Result<(Arc<Pod>, Option<Origin>), CallError> {
+        if let Some(restarts) = self.restarts.as_ref().filter(|_| is_outdated) {
+            let found = restarts.workloads.origin(pod).await.map_err(CallError::Unavailable)?;
+            return found.map(|(pod, origin)| (Arc::new(pod), Some(origin))).ok_or(CallError::Gone);
+        }
 
-    async fn read_origin(&self, pod: &PodRef) -> Result<Origin, CallError> {
-        let Some(restarts) = &self.restarts else {
-            return Ok(Origin::blocked(Obstacle::Disabled));
-        };
-        restarts.workloads.origin(pod).await.map_err(CallError::Unavailable)?.ok_or(CallError::Gone)
+        let found = self.ports.feed.read(&pod.namespace, &pod.name).await;
+        let found = found.map_err(|error| CallError::Unavailable(error.to_string().into()))?.ok_or(CallError::Gone)?;
+        Ok((Arc::new(found), is_outdated.then(|| Origin::blocked(Obstacle::Disabled))))
     }
 
     async fn run_rounds(&self) {
@@ -255,16 +252,12 @@ impl Session {
 
     /// A report outlives its pod, and a pod that is gone needs no Event.
     async fn announce(&self, pod: PodRef, what: Announcement) {
-        // The pod may have recovered since its last report.
-        if matches!(&what, Announcement::RestartBlocked(obstacle) if obstacle.is_unready_pod())
-            && let Ok(Ok(origin @ Origin { is_ready: true, .. })) = self.read_for_event(self.read_origin(&pod)).await
-        {
-            self.table.lock().refresh(&pod.uid, Some(origin));
-            return;
-        }
-
-        let is_gone = match self.read_for_event(self.read_pod(&pod)).await {
-            Ok(Ok(found)) => found.deleting || found.reference.uid != pod.uid,
+        let may_have_recovered = matches!(&what, Announcement::RestartBlocked(obstacle) if obstacle.is_unready_pod());
+        let is_gone = match self.read_for_event(self.read(&pod, may_have_recovered)).await {
+            Ok(Ok((_, origin @ Some(Origin { is_ready: true, .. })))) => {
+                return self.table.lock().refresh(&pod.uid, origin);
+            }
+            Ok(Ok((found, _))) => found.deleting || found.reference.uid != pod.uid,
             Ok(Err(error)) => error == CallError::Gone,
             Err(_) => false,
         };

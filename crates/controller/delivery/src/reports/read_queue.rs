@@ -20,18 +20,15 @@ const WAIT_MAX: Duration = Duration::from_secs(6);
 pub(super) struct ReadQueue {
     waiting: Semaphore,
     reading: Semaphore,
-    /// The most reads in a row that a report may need.
-    reads_of_report: u32,
     /// The shorter one counts, so that a single slow read does not empty the queue.
     last_read_times: Mutex<[Duration; 2]>,
 }
 
 impl ReadQueue {
-    pub(super) fn new(reads_of_report: u32) -> Self {
+    pub(super) fn new() -> Self {
         Self {
             waiting: Semaphore::new(MAX_WAITING),
             reading: Semaphore::new(MAX_READS),
-            reads_of_report,
             last_read_times: Mutex::default(),
         }
     }
@@ -46,16 +43,16 @@ impl ReadQueue {
         let _waiting = self.waiting.try_acquire().ok()?;
         let turn = timeout(WAIT_MAX, self.reading.acquire()).await.ok()?.ok()?;
 
-        // One more read, because their times vary.
+        // Twice the last time, because the times vary, and a report may also need the ReplicaSet of its pod.
         let [earlier, last] = *self.last_read_times.lock();
-        if Instant::now() + earlier.min(last) * (self.reads_of_report + 1) > deadline {
+        if Instant::now() + earlier.min(last) * 2 > deadline {
             return None;
         }
 
         Some(turn)
     }
 
-    /// Runs one read, and records its time.
+    /// Runs the reads of one report, and records their time.
     pub(super) async fn timed<T>(&self, read: impl Future<Output = T>) -> T {
         let start = Instant::now();
         let result = read.await;

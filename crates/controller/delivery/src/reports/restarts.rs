@@ -53,11 +53,16 @@ impl Restarter<'_> {
             return Ok(());
         }
 
-        self.read(&request.owner).await?;
+        let is_fresh = self.scheduler.lock().is_fresh(request, clock.now());
+        if !is_fresh {
+            self.read(&request.owner).await?;
 
-        // After the workload, because a rollout that has just ended may have replaced the pod.
-        let origin = self.workloads.origin(&request.pod).await.map_err(Obstacle::ApiServer)?;
-        let current = self.table.lock().refresh(&request.pod.uid, origin);
+            // After the workload, because a rollout that has just ended may have replaced the pod.
+            let found = self.workloads.origin(&request.pod).await.map_err(Obstacle::ApiServer)?;
+            self.table.lock().refresh(&request.pod.uid, found.map(|(_, origin)| origin));
+        }
+
+        let current = self.table.lock().request(&request.pod.uid);
         let Some(request) = current.filter(|current| current.owner == request.owner) else { return Ok(()) };
         let now = clock.now();
         let Some(workload) = self.scheduler.lock().due_workload(&request, now).cloned() else { return Ok(()) };

@@ -22,6 +22,7 @@ use crate::ports::{TokenVerifier, Workloads};
 use crate::push::TlsPodClient;
 use crate::reports::{Reports, Restarts};
 use domain::ids::{PodRef, Timestamp};
+use domain::pod::Pod;
 use domain::problem::Problem;
 use domain::proof::{ProvenPod, TokenError};
 use domain::restart::{Obstacle, Origin, Owner, RestartLimits, Workload};
@@ -43,13 +44,16 @@ impl TokenVerifier for Tokens {
 }
 
 /// The reads of a pod and of its ReplicaSet take this long each. The second fails, so no report is answered without reads.
-struct SlowOwners(Duration);
+struct SlowOwners(TestEnv);
 
 #[async_trait]
 impl Workloads for SlowOwners {
-    async fn origin(&self, _: &PodRef) -> Result<Option<Origin>, Problem> {
-        sleep(2 * self.0).await;
-        Ok(Some(Origin::blocked(Obstacle::ApiServer("no answer".into()))))
+    async fn origin(&self, wanted: &PodRef) -> Result<Option<(Pod, Origin)>, Problem> {
+        sleep(2 * self.0.with(|state| state.read_takes)).await;
+        let number = wanted.name.trim_start_matches("pod-").parse().unwrap();
+        let found = pod(&wanted.name, &address(number).to_string());
+
+        Ok(Some((found, Origin::blocked(Obstacle::ApiServer("no answer".into())))))
     }
 
     async fn read(&self, _: &Owner) -> Result<Workload, Obstacle> {
@@ -72,20 +76,20 @@ pub(super) fn address(number: u32) -> IpAddr {
 
 impl Port {
     pub(super) async fn new(read_takes: Duration, check_takes: Duration) -> Self {
-        Self::with_restarts(read_takes, check_takes, None).await
+        Self::with_restarts(read_takes, check_takes, false).await
     }
 
     async fn with_slow_owners(read_takes: Duration) -> Self {
-        let restarts = Restarts { workloads: Arc::new(SlowOwners(read_takes)), limits: RestartLimits::default() };
-
-        Self::with_restarts(read_takes, Duration::ZERO, Some(restarts)).await
+        Self::with_restarts(read_takes, Duration::ZERO, true).await
     }
 
-    async fn with_restarts(read_takes: Duration, check_takes: Duration, restarts: Option<Restarts>) -> Self {
+    async fn with_restarts(read_takes: Duration, check_takes: Duration, has_restarts: bool) -> Self {
         let env = TestEnv::new();
         env.with(|state| state.read_takes = read_takes);
         env.start();
 
+        let workloads = Arc::new(SlowOwners(env.clone()));
+        let restarts = has_restarts.then(|| Restarts { workloads, limits: RestartLimits::default() });
         let reports = Reports::default();
         let session = reports.clone();
         let ports = env.ports();

@@ -10,9 +10,10 @@ pub fn report_facts(status: &ReportStatus) -> Vec<Fact> {
         None if status.failure.is_some() => "waits until keep works again".to_owned(),
         None | Some(RestartState::Due) => "waits for its turn".to_owned(),
         Some(RestartState::TooSoon) => {
-            "waits for the end of a rollout, or because its workload was just restarted".to_owned()
+            "waits for the end of a rollout or of its own start, or because its workload was just restarted".to_owned()
         }
         Some(RestartState::Started) => "a rollout is replacing the pod".to_owned(),
+        Some(RestartState::InPlace) => "the pod is not ready, so its containers restart in place".to_owned(),
         Some(RestartState::Blocked(obstacle)) => format!("not possible: {}", obstacle.problem()),
     };
 

@@ -49,6 +49,8 @@ pub type Summary = BTreeMap<(Arc<str>, Option<RoleName>), Counts>;
 pub struct Answer {
     /// The pod should keep its old files until its restart. A pod that is not ready may need the new ones to recover.
     pub keeps_files: bool,
+    /// The sidecar should restart the pod's containers now.
+    pub restarts_in_place: bool,
     pub restartable: Restartable,
 }
 
@@ -121,6 +123,7 @@ impl Table {
 
         let knows_origin = entry.origin.as_ref().is_some_and(|(origin, _)| match &origin.owner {
             // Its restart depends on whether the pod is ready now.
+            Ok(_) if !origin.is_ready && origin.in_place.is_some() => false,
             Ok(owner) => owner.kind != OwnerKind::StatefulSet && now < entry.read_at.plus(READ_OUTDATED_AGAIN_AFTER),
             Err(obstacle) => !matches!(obstacle, Obstacle::ApiServer(_)),
         });
@@ -171,32 +174,45 @@ impl Table {
             entry.read_at = now;
         }
         if let Some(origin) = origin {
-            entry.origin = Some((origin, entry.origin.as_ref().map_or(now, |(_, since)| *since)));
+            // After a restart in place, the report is about another change.
+            let started = |origin: &Origin| origin.in_place.map(|start| start.at);
+            let earlier = entry.origin.take().filter(|(earlier, _)| started(earlier) == started(&origin));
+            entry.restart.take_if(|_| earlier.is_none());
+            entry.origin = Some((origin, earlier.map_or(now, |(_, since)| since)));
         }
 
         entry.confirmed_until = now.plus(FORGET_AFTER);
         entry.set_report(report, now);
 
-        let is_ready = matches!(entry.request(), Some(Ok(request)) if request.is_ready);
-        Ok(Answer { keeps_files: is_ready && entry.obstacle().is_none(), restartable: entry.restartable() })
-    }
-
-    /// The pod was read again. `origin`: `None` if the pod is gone. Returns its request, if that still holds.
-    pub fn refresh(&mut self, uid: &PodUid, origin: Option<Origin>) -> Option<Request> {
-        let Some(origin) = origin else {
-            self.remove(uid);
-            return None;
-        };
-
-        let entry = self.entries.get_mut(uid)?;
-        let (known, _) = entry.origin.as_mut()?;
-
-        if origin.is_ready {
-            entry.announced.obstacle.take_if(|obstacle| obstacle.is_unready_pod());
+        // The state is from the last round, and the request may be from a later read.
+        let is_ready = entry.request().and_then(Result::ok).map(|request| request.is_ready);
+        let restarts_in_place = is_ready == Some(false) && entry.restart == Some(RestartState::InPlace);
+        // The next sidecar of the pod does not withdraw this report, so it must cause no rollout.
+        if restarts_in_place {
+            entry.confirmed_until = now;
         }
 
+        Ok(Answer {
+            keeps_files: is_ready == Some(true) && entry.obstacle().is_none(),
+            restarts_in_place,
+            restartable: entry.restartable(),
+        })
+    }
+
+    /// The pod was read again. `origin`: `None` if the pod is gone.
+    pub fn refresh(&mut self, uid: &PodUid, origin: Option<Origin>) {
+        let Some(origin) = origin else { return self.remove(uid) };
+        let Some(Entry { origin: Some((known, _)), announced, .. }) = self.entries.get_mut(uid) else { return };
+
+        if origin.is_ready {
+            announced.obstacle.take_if(|obstacle| obstacle.is_unready_pod());
+        }
         *known = origin;
-        entry.request()?.ok()
+    }
+
+    /// Returns the pod's request, if that still holds.
+    pub fn request(&self, uid: &PodUid) -> Option<Request> {
+        self.entries.get(uid)?.request()?.ok()
     }
 
     /// The report of a pod that is gone, or may not report, must cause nothing.
@@ -318,8 +334,11 @@ impl Entry {
             created: origin.created,
             is_ready: origin.is_ready,
             start_time: origin.start_time,
+            in_place: origin.in_place,
             expires: self.replaced_expires(),
             since: *since,
+            reported_at: self.reported_at,
+            read_at: self.read_at,
             confirmed_until: self.confirmed_until,
         }))
     }
@@ -370,7 +389,9 @@ impl Entry {
             return Some(refused.map_or(Announcement::RefreshFailed(failure), Announcement::ValueRefused));
         }
 
-        if let Some(obstacle) = self.obstacle().filter(|now| self.announced.obstacle.as_ref() != Some(now)).cloned() {
+        // Kubernetes is about to delete a pod whose owner is gone.
+        let obstacle = self.obstacle().filter(|obstacle| **obstacle != Obstacle::OwnerGone);
+        if let Some(obstacle) = obstacle.filter(|now| self.announced.obstacle.as_ref() != Some(now)).cloned() {
             self.announced.obstacle = Some(obstacle.clone());
             return Some(Announcement::RestartBlocked(obstacle));
         }

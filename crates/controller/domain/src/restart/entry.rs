@@ -15,18 +15,23 @@ const STUCK_AFTER: Duration = Duration::from_secs(600);
 const EVICTION_TIME: Duration = Duration::from_secs(60);
 
 /// An outdated pod gets at least this time to become ready, because it may still be starting.
-const START_TIME: Duration = Duration::from_secs(30);
+pub(super) const START_TIME: Duration = Duration::from_secs(30);
+
+/// A sidecar that has not restarted its pod within this time cannot do that, so the pod is treated like any other.
+const IN_PLACE_MAX: Duration = Duration::from_secs(180);
 
 /// A rollout that takes longer frees its place. Credentials with a TTL of an hour can wait for eight of them.
 const PLACE_MAX: Duration = Duration::from_secs(300);
 
-/// Between two reads of a rollout that has a place.
+/// Between two reads of a rollout that something waits for. A pod that has waited long gets the longer time.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(10);
 
-/// Between two reads of any other workload with an outdated pod. 500 of them cost 17 requests a second.
-const READ_INTERVAL: Duration = Duration::from_secs(30);
+/// Any other workload is read again for a report that comes this long after its last read. So a pod that is gone costs
+/// nothing, and 500 workloads cost at most 20 requests a second.
+const READ_INTERVAL: Duration = Duration::from_secs(25);
 
-/// An attempt is a dry run and a patch, so a refused workload costs one patch a minute.
+/// An attempt may be a dry run and a patch, so a refused workload costs one patch a minute.
 const RETRY: Backoff = Backoff { initial: Duration::from_secs(5), max: Duration::from_secs(120) };
 
 /// A timestamp that is further ahead was set by hand, or by a wrong clock. It must not delay a restart.
@@ -43,12 +48,14 @@ const MEMORY: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RestartState {
-    /// It waits for a free place.
+    /// It waits for its requests, or for a place of `restarts.inFlight`.
     Due,
     /// A rollout is under way, or the last restart is too recent.
     TooSoon,
     /// A rollout replaces the pod.
     Started,
+    /// The pod is not ready, and no rollout would replace it. So its sidecar restarts its containers.
+    InPlace,
     Blocked(Obstacle),
 }
 
@@ -92,17 +99,26 @@ impl Entry {
         now < self.place_until
     }
 
-    pub(super) fn needs_read(&self, now: Timestamp) -> bool {
-        let interval = if self.has_place(now) { POLL_INTERVAL } else { READ_INTERVAL };
-        self.read_at.is_none_or(|at| at.plus(interval) <= now)
+    pub(super) fn may_have_freed_place(&self, now: Timestamp) -> bool {
+        self.has_place(now) && self.read_at.is_none_or(|at| at.plus(POLL_INTERVAL) <= now)
     }
 
-    /// The rollout that holds up this pod's restart may have ended before the pod has reported.
     pub(super) fn needs_read_for(&self, request: &Request, now: Timestamp) -> bool {
-        let (Some(workload), Some(_)) = (self.workload(), &self.progress) else { return false };
+        let Some(read_at) = self.read_at else { return true };
+        let holds_up = |workload: &Workload| !workload.replaces(request) && self.progress.is_some();
+
+        let due = match self.workload() {
+            // The rollout may have ended before the pod has reported.
+            Some(workload) if holds_up(workload) && read_at < request.since => request.since,
+            Some(workload) if holds_up(workload) && !self.is_stuck(workload) && workload.obstacle.is_none() => {
+                read_at.plus((now.since(request.since) / 10).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX))
+            }
+            _ if read_at.plus(READ_INTERVAL) <= request.reported_at => request.reported_at,
+            _ => return false,
+        };
 
         // After a step back of the clock, no read would be later than the report.
-        !workload.replaces(request) && self.read_at < Some(request.since) && request.since <= now
+        due <= now
     }
 
     pub(super) fn restarts_often(&self, now: Timestamp) -> bool {
@@ -239,6 +255,18 @@ impl Entry {
             return RestartState::Blocked(Obstacle::RestartScheduled);
         }
 
+        let is_own_rollout = self.own_template == Some(workload.template);
+        let holds_up_rollout = self.progress.is_some() || workload.is_ordered || workload.status.has_too_few_ready;
+        if let Some(start) = request.in_place.filter(|_| holds_up_rollout && !request.is_ready) {
+            // The release of a user may need longer than the pods before it.
+            let usual = self.start_time.filter(|usual| is_own_rollout || *usual > start.allowed);
+            let fails_at = start.fails_at(usual.unwrap_or(start.allowed)).max(request.since.plus(START_TIME));
+
+            if now < fails_at.plus(IN_PLACE_MAX) {
+                return if now < fails_at { RestartState::TooSoon } else { RestartState::InPlace };
+            }
+        }
+
         // Argo Rollouts then evicts no pod, not even the one that is not ready.
         if workload.status.has_too_few_ready && !request.is_ready && request.since.plus(START_TIME) <= now {
             return RestartState::Blocked(Obstacle::UnreadyInRollout);
@@ -255,7 +283,6 @@ impl Entry {
         }
 
         // The new pod has got a wrong value, which a later change may have corrected.
-        let is_own_rollout = self.own_template == Some(workload.template);
         let needs_repeating = is_own_rollout && !is_older && !request.is_ready;
         if is_stuck {
             if !needs_repeating {

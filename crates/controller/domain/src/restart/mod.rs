@@ -3,7 +3,7 @@
 //! A restart sets a timestamp in the pod template. A pod that lacks the current one is older than the last restart, so one
 //! change causes one rollout, whichever leader gets the reports. A newer pod reports a later change itself.
 //!
-//! `entry.rs` decides for one workload, `pace.rs` spaces its restarts, and `scheduler.rs` orders the workloads.
+//! `entry.rs` decides for one workload, `pace.rs` spaces its restarts, and `scheduler.rs` limits the requests.
 //! `crates/controller/delivery/src/tests/restarts/` tests them against a model of Kubernetes.
 
 mod entry;
@@ -17,4 +17,4 @@ mod workload;
 pub use self::entry::RestartState;
 pub use self::obstacle::{ON_CHANGE_ANNOTATION, Obstacle};
 pub use self::scheduler::{RestartLimits, Scheduler, Step};
-pub use self::workload::{Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Request, Status, Workload};
+pub use self::workload::{LastStart, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Request, Status, Workload};

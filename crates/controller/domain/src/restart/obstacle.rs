@@ -6,7 +6,10 @@ use crate::problem::Problem;
 
 pub const ON_CHANGE_ANNOTATION: &str = "pod.boostport.com/vault-on-change";
 
+/// Only for a single pod: replicas that restart in place do not wait for each other.
 const IN_PLACE: &str = "set vault-on-change: restart-containers";
+
+const BY_HAND: &str = "replace its pods yourself, one after another";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Obstacle {
@@ -71,20 +74,21 @@ impl Obstacle {
     }
 
     pub fn problem(&self) -> Problem {
-        let by_hand = || format!("replace the pod yourself, or {IN_PLACE}");
         match self {
-            Self::Disabled => Problem::new(
-                "this installation does not restart workloads",
-                format!("set restarts.enabled=true in the chart, or {IN_PLACE}"),
+            Self::Disabled => {
+                Problem::new("this installation does not restart workloads", "set restarts.enabled=true in the chart")
+            }
+            Self::NoOwner => Problem::new(
+                "it has no Deployment, StatefulSet or DaemonSet",
+                format!("replace the pod yourself, or {IN_PLACE}"),
             ),
-            Self::NoOwner => Problem::new("it has no Deployment, StatefulSet or DaemonSet", by_hand()),
             // Its pods have a restartPolicy that allows no restart in place.
             Self::UnknownOwner(kind) if &**kind == "Job" => {
                 Problem::new("it belongs to a Job", "replace the pod yourself, or remove vault-on-change")
             }
             Self::UnknownOwner(kind) => Problem::new(
                 format!("it belongs to a {kind:?}, and not to a Deployment, StatefulSet or DaemonSet"),
-                by_hand(),
+                BY_HAND,
             ),
             Self::OwnerGone => Problem::new("its owner does not exist", "replace the pod yourself"),
             Self::NotRequested => Problem::new(
@@ -93,12 +97,12 @@ impl Obstacle {
             ),
             Self::Strategy(name) => Problem::new(
                 format!("its workload has the strategy {name}, which does not replace one pod after another"),
-                format!("use RollingUpdate, {}", by_hand()),
+                format!("use RollingUpdate, or {BY_HAND}"),
             ),
             Self::Paused => Problem::new("its Deployment is paused", "run kubectl rollout resume"),
             Self::Partition => Problem::new(
                 "its StatefulSet has a partition, which keeps some pods as they are",
-                format!("set the partition to 0, or {IN_PLACE}"),
+                format!("set the partition to 0, or {BY_HAND}"),
             ),
             Self::Stuck => Problem::new(
                 "the rollout of its workload makes no progress",
@@ -106,16 +110,16 @@ impl Obstacle {
             ),
             Self::Unready => Problem::new(
                 "it is not ready, and a StatefulSet with OrderedReady then replaces no pod",
-                format!("to recover now, delete the pod. For the next time, add a liveness probe, or {IN_PLACE}"),
+                "to recover now, delete the pod. For the next time, set restarts.inPlace=true in the chart",
             ),
             Self::Undone(operator) => {
                 let client =
                     operator.as_ref().map_or("another client".into(), |name| format!("its owner, the {name},"));
-                Problem::new(format!("the workload was restarted twice, and {client} has undone both"), by_hand())
+                Problem::new(format!("the workload was restarted twice, and {client} has undone both"), BY_HAND)
             }
             Self::RolloutsDisabled => Problem::new(
                 "it belongs to a Rollout, which this installation does not restart",
-                format!("set restarts.rollouts=true in the chart, {}", by_hand()),
+                format!("set restarts.rollouts=true in the chart, or {BY_HAND}"),
             ),
             Self::WorkloadRef => Problem::new(
                 "its Rollout has workloadRef, and does not ask for restarts itself",
@@ -126,11 +130,11 @@ impl Obstacle {
             }
             Self::SingleReplica => Problem::new(
                 "a single pod serves its Rollout, and Argo Rollouts evicts a pod before it starts the next",
-                format!("run two replicas, {}", by_hand()),
+                format!("run two replicas, replace the pod yourself, or {IN_PLACE}"),
             ),
             Self::SinglePod => Problem::new(
                 "a single pod serves one version of its canary, and Argo Rollouts evicts a pod before it starts the next",
-                format!("run two pods of each version, finish the canary, {}", by_hand()),
+                format!("run two pods of each version, finish the canary, or {BY_HAND}"),
             ),
             Self::TooFewReady => Problem::new(
                 "its Rollout has too few ready pods for Argo Rollouts to evict one",

@@ -1,10 +1,8 @@
 //! The queue of workloads: which ones the leader reads, and which ones it restarts next.
 //!
-//! Namespaces take turns. Within a namespace, the credentials that expire first go first. So a pod that lies about its
-//! expiry delays only its own namespace.
+//! Each workload that is due is restarted at once. Only `restarts.inFlight` makes one wait for the rollout of another.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use wire::report::REPEAT_INTERVAL;
@@ -12,24 +10,29 @@ use wire::report::REPEAT_INTERVAL;
 use super::entry::{Entry, RestartState};
 use super::obstacle::Obstacle;
 use super::workload::{Owner, Request, Workload};
-use crate::fair_queue::FairQueue;
 use crate::ids::Timestamp;
 use crate::problem::Problem;
 
-/// At the same time.
-const MAX_READS: usize = 16;
+/// The steps that are under way. Each has one request to the API server at a time.
+const MAX_STEPS: usize = 128;
 
-/// Attempts for workloads whose last one has failed, at the same time. They may hang, and must leave places for others.
-const MAX_RETRIES: usize = 2;
+/// The requests of one namespace may hang, because of a webhook.
+const MAX_STEPS_PER_NAMESPACE: usize = 32;
+
+/// The attempts of one namespace for workloads whose last one has failed. They must leave room for its other workloads.
+const MAX_RETRIES_PER_NAMESPACE: usize = 2;
+
+/// A restart does not read an object again that was read within this time.
+const FRESH: Duration = Duration::from_secs(2);
 
 /// While Vault is unavailable, one attempt in this time asks it for all workloads.
 const VAULT_PAUSE: Duration = Duration::from_secs(2);
 
 /// The section `restarts` of the configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RestartLimits {
-    /// `restarts.inFlight`: rollouts at the same time.
-    pub in_flight: usize,
+    /// `restarts.inFlight`: rollouts at the same time. Each has one of that many places.
+    pub in_flight: Option<usize>,
     /// `restarts.interval`: the least time between two restarts of one workload. Without it, a few may come at once.
     pub interval: Option<Duration>,
     /// `restarts.rollouts`: the controller may restart the Rollouts of Argo.
@@ -37,22 +40,15 @@ pub struct RestartLimits {
 }
 
 impl RestartLimits {
-    /// The leader reads each rollout every two seconds.
+    /// While a workload waits for a place, the leader reads each rollout every two seconds.
     pub const MAX_IN_FLIGHT: usize = 100;
-}
-
-impl Default for RestartLimits {
-    /// Ten surges fit into most clusters, and 500 workloads of a minute each are done within an hour.
-    fn default() -> Self {
-        Self { in_flight: 10, interval: None, allows_rollouts: false }
-    }
 }
 
 /// A workload has one step at a time, until [`Scheduler::on_step_ended`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Read(Owner),
-    /// Ask Vault, read the workload and the pod again, and patch what [`Scheduler::due_workload`] returns.
+    /// Ask Vault, read what is not fresh, and patch what [`Scheduler::due_workload`] returns.
     Restart(Request),
 }
 
@@ -68,24 +64,13 @@ pub struct Scheduler {
     leading_since: Timestamp,
     entries: BTreeMap<Owner, Entry>,
     running: BTreeMap<Owner, Running>,
-    /// For each namespace with requests, the number of its last turn.
-    last_turns: BTreeMap<Arc<str>, u64>,
-    turns: u64,
     /// Why Vault was unavailable, and when.
     vault_error: Option<(Problem, Timestamp)>,
 }
 
 impl Scheduler {
     pub fn new(limits: RestartLimits, now: Timestamp) -> Self {
-        Self {
-            limits,
-            leading_since: now,
-            entries: BTreeMap::new(),
-            running: BTreeMap::new(),
-            last_turns: BTreeMap::new(),
-            turns: 0,
-            vault_error: None,
-        }
+        Self { limits, leading_since: now, entries: BTreeMap::new(), running: BTreeMap::new(), vault_error: None }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -103,105 +88,97 @@ impl Scheduler {
 
     /// `requests`: all that hold now.
     pub fn start_steps(&mut self, requests: &[Request], now: Timestamp) -> Vec<Step> {
-        let owners: BTreeSet<&Owner> = requests.iter().map(|request| &request.owner).collect();
-        let namespaces: BTreeSet<&str> = owners.iter().map(|owner| &*owner.namespace).collect();
-        self.last_turns.retain(|namespace, _| namespaces.contains(&**namespace));
-        self.entries.retain(|owner, entry| {
-            if owners.contains(owner) || entry.has_place(now) || self.running.contains_key(owner) {
-                return true;
-            }
-            entry.keep_only_restarts(self.limits.interval, now)
-        });
+        self.update_entries(requests, now);
 
-        for owner in &owners {
-            self.entries.entry((*owner).clone()).or_default();
-        }
-
-        let mut steps = self.start_restarts(requests, now);
-        steps.extend(self.start_reads(requests, &owners, now));
-        steps
-    }
-
-    fn start_reads(&mut self, requests: &[Request], owners: &BTreeSet<&Owner>, now: Timestamp) -> Vec<Step> {
-        let held_up = requests.iter().filter(|request| self.entries[&request.owner].needs_read_for(request, now));
-        let held_up: BTreeSet<&Owner> = held_up.map(|request| &request.owner).collect();
-
-        let idle = self.entries.iter().filter(|(owner, _)| !self.running.contains_key(*owner));
-        let mut due: Vec<_> = idle.filter(|(owner, entry)| entry.needs_read(now) || held_up.contains(owner)).collect();
-        due.sort_by_key(|(_, entry)| entry.read_at);
-
-        let mut rollouts = Vec::new();
-        let mut others = FairQueue::default();
-        for (owner, entry) in due {
-            if entry.has_place(now) {
-                rollouts.push(owner);
-            } else if owners.contains(owner) {
-                others.push(&owner.namespace, owner);
-            }
-        }
-
-        let free = MAX_READS - self.count(Running::Read);
-        let next = rollouts.into_iter().chain(std::iter::from_fn(|| others.pop()));
-        let next: Vec<Owner> = next.take(free).cloned().collect();
-        self.running.extend(next.iter().map(|owner| (owner.clone(), Running::Read)));
-        next.into_iter().map(Step::Read).collect()
-    }
-
-    fn start_restarts(&mut self, requests: &[Request], now: Timestamp) -> Vec<Step> {
-        // Until each outdated pod has reported once, rollouts of the previous leader may be unknown.
-        let knows_rollouts = self.leading_since.plus(REPEAT_INTERVAL) <= now;
-        let urgent_enough = requests.iter().filter(|request| knows_rollouts || request.expires.is_some());
-        let due: Vec<&Request> = urgent_enough.filter(|request| self.due_workload(request, now).is_some()).collect();
+        let mut due = Vec::from_iter(requests.iter().filter(|request| self.due_workload(request, now).is_some()));
+        due.sort_by_key(|request| (self.entries[&request.owner].failures, request.since));
         if due.is_empty() {
             self.vault_error = None;
         }
 
         let mut steps = Vec::new();
-        for _ in 0..self.free_places(now) {
-            let Some(next) = self.next_turn(&due) else { break };
-            let is_retry = self.entries[&next.owner].failures > 0;
-            self.running.insert(next.owner.clone(), if is_retry { Running::Retry } else { Running::FirstAttempt });
-            self.note_start_time(&next.owner, &due);
-            self.turns += 1;
-            self.last_turns.insert(next.owner.namespace.clone(), self.turns);
-            steps.push(Step::Restart(next.clone()));
+        let mut free_places = self.free_places(now);
+        let mut waits_for_place = false;
+        for request in due {
+            let entry = &self.entries[&request.owner];
+            let kind = if entry.failures > 0 { Running::Retry } else { Running::FirstAttempt };
+            // A correction takes over the place of the rollout that it corrects.
+            let places = usize::from(!entry.has_place(now));
+
+            if free_places < places {
+                waits_for_place = true;
+            } else if self.may_ask_vault(now) && self.start(&request.owner, kind) {
+                free_places -= places;
+                steps.push(Step::Restart(request.clone()));
+            }
         }
 
+        let of_pods = requests.iter().filter(|request| self.entries[&request.owner].needs_read_for(request, now));
+        let of_places = self.entries.iter().filter(|(_, entry)| waits_for_place && entry.may_have_freed_place(now));
+        let mut unread =
+            Vec::from_iter(of_pods.map(|one| &one.owner).chain(of_places.map(|(owner, _)| owner)).cloned());
+        unread.sort_by_cached_key(|owner| self.entries[owner].read_at);
+
+        steps.extend(unread.into_iter().filter(|owner| self.start(owner, Running::Read)).map(Step::Read));
         steps
     }
 
-    /// The restart replaces the pods that show it.
-    fn note_start_time(&mut self, owner: &Owner, due: &[&Request]) {
-        let own = due.iter().filter(|request| request.owner == *owner);
-        let shortest = own.filter_map(|request| request.start_time).min();
+    fn update_entries(&mut self, requests: &[Request], now: Timestamp) {
+        let owners = BTreeSet::from_iter(requests.iter().map(|request| &request.owner));
+        self.entries.retain(|owner, entry| {
+            let holds_up_others = self.limits.in_flight.is_some() && entry.has_place(now);
 
-        if let Some(entry) = self.entries.get_mut(owner) {
-            entry.start_time = shortest.or(entry.start_time);
+            owners.contains(owner)
+                || holds_up_others
+                || self.running.contains_key(owner)
+                || entry.keep_only_restarts(self.limits.interval, now)
+        });
+
+        // The shortest time comes last, and stays after a restart has replaced the pods that show it.
+        let mut requests = Vec::from_iter(requests);
+        requests.sort_by_key(|request| std::cmp::Reverse(request.start_time));
+        for request in requests {
+            let entry = self.entries.entry(request.owner.clone()).or_default();
+            entry.start_time = request.start_time.or(entry.start_time);
         }
+    }
+
+    /// Returns whether the limits allow the step.
+    fn start(&mut self, owner: &Owner, kind: Running) -> bool {
+        if self.running.len() >= MAX_STEPS || self.running.contains_key(owner) {
+            return false;
+        }
+
+        let neighbours = || self.running.iter().filter(|(other, _)| other.namespace == owner.namespace);
+        let retries = || neighbours().filter(|(_, other)| **other == Running::Retry).count();
+        let has_room = neighbours().count() < MAX_STEPS_PER_NAMESPACE
+            && (kind != Running::Retry || retries() < MAX_RETRIES_PER_NAMESPACE);
+
+        has_room && self.running.insert(owner.clone(), kind).is_none()
     }
 
     fn free_places(&self, now: Timestamp) -> usize {
-        let attempts = self.count(Running::FirstAttempt) + self.count(Running::Retry);
-        let free = self.limits.in_flight.saturating_sub(self.in_flight(now) + attempts);
-        match &self.vault_error {
-            None => free,
-            Some((_, at)) if attempts == 0 && at.plus(VAULT_PAUSE) <= now => free.min(1),
-            Some(_) => 0,
+        match self.limits.in_flight {
+            None => usize::MAX,
+            // Until each outdated pod has reported once, rollouts of the previous leader may be unknown.
+            Some(_) if now < self.leading_since.plus(REPEAT_INTERVAL) => 0,
+            Some(limit) => limit.saturating_sub(self.in_flight(now) + self.attempts()),
         }
     }
 
-    fn next_turn<'a>(&self, due: &[&'a Request]) -> Option<&'a Request> {
-        let may_retry = self.count(Running::Retry) < MAX_RETRIES;
-        let failures = |request: &Request| self.entries[&request.owner].failures;
-        let idle = due.iter().copied().filter(|request| !self.running.contains_key(&request.owner));
-        idle.filter(|request| may_retry || failures(request) == 0).min_by_key(|request| {
-            let last_turn = self.last_turns.get(&request.owner.namespace);
-            (last_turn, failures(request), request.expires.unwrap_or(Timestamp(u64::MAX)), request.since)
-        })
+    fn may_ask_vault(&self, now: Timestamp) -> bool {
+        self.vault_error.as_ref().is_none_or(|(_, at)| at.plus(VAULT_PAUSE) <= now && self.attempts() == 0)
     }
 
-    fn count(&self, kind: Running) -> usize {
-        self.running.values().filter(|other| **other == kind).count()
+    fn attempts(&self) -> usize {
+        self.running.values().filter(|kind| **kind != Running::Read).count()
+    }
+
+    /// Whether the workload and the pod were both read so recently that a restart need not read them again.
+    pub fn is_fresh(&self, request: &Request, now: Timestamp) -> bool {
+        let of_workload = self.entries.get(&request.owner).and_then(|entry| entry.read_at);
+
+        of_workload.is_some_and(|at| now < at.min(request.read_at).plus(FRESH))
     }
 
     /// The workload to patch, if its last read allows the restart.

@@ -1,4 +1,4 @@
-//! What the model in `delivery` cannot show: clocks, deadlines, and the order of turns.
+//! What the model in `delivery` cannot show: clocks, deadlines, and the places of `restarts.inFlight`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::report::Table;
 use crate::test_support::mk_pod;
 
 const LIMITS: RestartLimits =
-    RestartLimits { in_flight: 1, interval: Some(Duration::from_secs(60)), allows_rollouts: true };
+    RestartLimits { in_flight: Some(1), interval: Some(Duration::from_secs(60)), allows_rollouts: true };
 
 fn at(seconds: u64) -> Timestamp {
     Timestamp((1_000_000 + seconds) * 1_000)
@@ -26,8 +26,11 @@ fn request(namespace: &str, name: &str, expires: Option<u64>) -> Request {
         created: at(0),
         is_ready: true,
         start_time: None,
+        in_place: None,
         expires: expires.map(at),
         since: at(0),
+        reported_at: at(0),
+        read_at: at(0),
         confirmed_until: Timestamp(u64::MAX),
     }
 }
@@ -83,8 +86,7 @@ fn stuck_is_the_deadline_or_ten_minutes_and_min_ready() {
 fn refused_reports_keep_a_place_but_start_no_restart() {
     let web = request("a", "web", None);
     let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
-    let origin =
-        Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true, start_time: None };
+    let origin = Origin { owner: Ok(web.owner.clone()), created: at(0), ..Origin::blocked(Obstacle::NoOwner) };
     let outdated = Report::parse("outdated").unwrap();
     let mut table = Table::new(at(0));
     table.record(pod.clone(), None, Some(origin.clone()), outdated, at(0)).unwrap();
@@ -103,8 +105,7 @@ fn refused_reports_keep_a_place_but_start_no_restart() {
 fn refused_request_after_a_withdrawal_starts_no_restart() {
     let web = request("a", "web", None);
     let pod = Arc::new(mk_pod("a", "web", "web", Target::Missing));
-    let origin =
-        Origin { owner: Ok(web.owner.clone()), restarted_at: None, created: at(0), is_ready: true, start_time: None };
+    let origin = Origin { owner: Ok(web.owner.clone()), created: at(0), ..Origin::blocked(Obstacle::NoOwner) };
     let outdated = Report::parse("outdated").unwrap();
     let failing = Report::parse("outdated&failure=vault-unavailable").unwrap();
     let mut table = Table::new(at(0));
@@ -230,37 +231,61 @@ fn seven_restarts_in_an_hour_are_often() {
 }
 
 #[test]
-fn namespaces_take_turns_and_expiry_goes_first() {
-    let requests = [
-        request("a", "static", None),
-        request("a", "late", Some(900)),
-        request("a", "soon", Some(800)),
-        request("b", "b", None),
-    ];
+fn place_is_polled_only_while_another_workload_waits() {
+    let requests = [request("a", "first", None), Request { since: at(1), ..request("b", "second", None) }];
+    let mut scheduler = scheduler(requests.iter().map(|request| workload(request, None, 0)));
 
-    let mut scheduler = scheduler([]);
-    for request in &requests {
-        scheduler.on_read(&request.owner, Ok(workload(request, None, 0)), at(30));
-    }
+    assert_eq!(scheduler.start_steps(&requests, at(30)), [Step::Restart(requests[0].clone())]);
+    scheduler.on_restarted(workload(&requests[0], Some(30), 1), at(30));
+    scheduler.on_step_ended(&requests[0].owner);
 
-    let mut order = Vec::new();
-    while let Some(next) = next_restart(&mut scheduler, &requests, 30) {
-        assert_eq!(next_restart(&mut scheduler, &requests, 30), None, "the attempt has the only place");
-        scheduler.on_restarted(workload(&next, Some(30), 1), at(30));
-        scheduler.on_step_ended(&next.owner);
-        assert_eq!(next_restart(&mut scheduler, &requests, 30), None, "the rollout has the only place");
-        scheduler.on_read(&next.owner, Ok(workload(&next, Some(30), 0)), at(30));
-        order.push(next.pod.name.to_string());
-    }
+    assert_eq!(scheduler.start_steps(&requests[..1], at(32)), []);
+    scheduler.on_read(&requests[1].owner, Ok(workload(&requests[1], None, 0)), at(32));
+    assert_eq!(scheduler.start_steps(&requests, at(32)), [Step::Read(requests[0].owner.clone())]);
 
-    assert_eq!(order, ["soon", "b", "late", "static"]);
+    scheduler.on_read(&requests[0].owner, Ok(workload(&requests[0], Some(30), 0)), at(32));
+    assert_eq!(scheduler.start_steps(&requests, at(32)), [Step::Restart(requests[1].clone())]);
 }
 
 #[test]
-fn new_leader_first_restarts_only_what_expires() {
-    for (expires, is_restarted) in [(None, false), (Some(60), true)] {
-        let pod = request("a", "a", expires);
-        assert_eq!(next_restart(&mut scheduler([workload(&pod, None, 0)]), &[pod], 29).is_some(), is_restarted);
+fn new_leader_waits_only_for_the_sake_of_places() {
+    for (in_flight, is_restarted) in [(None, true), (Some(1), false)] {
+        let pod = request("a", "a", None);
+        let mut scheduler = Scheduler::new(RestartLimits { in_flight, ..LIMITS }, at(0));
+        scheduler.on_read(&pod.owner, Ok(workload(&pod, None, 0)), at(0));
+
+        assert_eq!(next_restart(&mut scheduler, &[pod], 0).is_some(), is_restarted);
+    }
+}
+
+#[test]
+fn wait_before_a_restart_in_place_doubles_and_ends() {
+    for (restarts, due) in [(0, 50), (1, 100), (3, 400), (40, 3_200)] {
+        let start = LastStart { at: at(0), restarts, allowed: Duration::from_secs(10) };
+        let pod = Request { is_ready: false, in_place: Some(start), ..request("a", "web", None) };
+        let scheduler = scheduler([Workload { is_ordered: true, ..workload(&pod, None, 0) }]);
+
+        let states = [due - 1, due, due + 180].map(|now| scheduler.state(&pod, at(now)));
+        assert_eq!(states, [RestartState::TooSoon, RestartState::InPlace, RestartState::Blocked(Obstacle::Unready)]);
+    }
+}
+
+#[test]
+fn only_a_single_pod_is_led_to_restart_containers() {
+    use Obstacle::*;
+
+    let name = || Arc::from("a");
+    for obstacle in [
+        Disabled,
+        UnknownOwner(name()),
+        Strategy(name()),
+        Partition,
+        Unready,
+        Undone(None),
+        RolloutsDisabled,
+        SinglePod,
+    ] {
+        assert!(!obstacle.problem().to_string().contains("restart-containers"), "{obstacle:?}");
     }
 }
 
@@ -278,7 +303,7 @@ fn large_namespace_does_not_delay_the_read_of_another() {
     let mut requests: Vec<_> = (0..1_000).map(|n| request("a", &n.to_string(), None)).collect();
     requests.push(request("b", "web", None));
     let reads = scheduler([]).start_steps(&requests, at(0));
-    assert_eq!((reads.len(), &reads[1]), (16, &Step::Read(requests[1_000].owner.clone())));
+    assert_eq!((reads.len(), &reads[32]), (33, &Step::Read(requests[1_000].owner.clone())));
 }
 
 #[test]

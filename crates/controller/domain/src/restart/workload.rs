@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::entry::START_TIME;
 use super::obstacle::Obstacle;
 use crate::ids::{PodRef, Timestamp};
 
@@ -63,6 +64,30 @@ pub struct Origin {
     pub is_ready: bool,
     /// How long it has needed to become ready, or else what its probes allow. `None` while it is not ready.
     pub start_time: Option<Duration>,
+    /// It is `None` unless the sidecar can restart all containers of the pod.
+    pub in_place: Option<LastStart>,
+}
+
+/// The last start of a pod's containers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastStart {
+    pub at: Timestamp,
+    /// How often they were restarted before.
+    pub restarts: u32,
+    /// The pod's spec allows a start this much time.
+    pub allowed: Duration,
+}
+
+impl LastStart {
+    /// The wait stops growing at 64 times its first length.
+    const DOUBLINGS_MAX: u32 = 6;
+
+    /// The wait doubles with each restart, so that a slow start or a migration is not cut short again and again.
+    pub(super) fn fails_at(self, usual: Duration) -> Timestamp {
+        let first_wait = usual.saturating_mul(2).saturating_add(START_TIME);
+
+        self.at.plus(first_wait.saturating_mul(1 << self.restarts.min(Self::DOUBLINGS_MAX)))
+    }
 }
 
 impl Origin {
@@ -74,6 +99,7 @@ impl Origin {
             created: Timestamp::default(),
             is_ready: true,
             start_time: None,
+            in_place: None,
         }
     }
 }
@@ -87,11 +113,16 @@ pub struct Request {
     pub created: Timestamp,
     pub is_ready: bool,
     pub start_time: Option<Duration>,
+    pub in_place: Option<LastStart>,
     /// Of the credentials with which the application has started.
     pub expires: Option<Timestamp>,
     /// Of its first report.
     pub since: Timestamp,
-    /// Afterwards it only keeps its place. A sidecar whose reports are refused backs off, so its last one may be stale.
+    /// Of its last report.
+    pub reported_at: Timestamp,
+    /// When the pod was last read.
+    pub read_at: Timestamp,
+    /// Afterwards it starts no restart. A sidecar whose reports are refused backs off, so its last one may be stale.
     pub confirmed_until: Timestamp,
 }
 

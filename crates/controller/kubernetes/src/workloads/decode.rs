@@ -8,11 +8,14 @@ use serde_json::Value;
 use super::argo_rollout;
 use super::fields::{is_name, number, text, time};
 use domain::restart::{
-    ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
+    LastStart, ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
 };
 
 /// A rollout of pods that need longer counts as stuck. So a later time is that of a pod which was unready in between.
 const START_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// An init container has no probes, and may be a long migration. With this, it runs until its rollout counts as stuck.
+const INIT_CONTAINER_TIME: Duration = Duration::from_secs(300);
 
 pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
     let metadata = &pod["metadata"];
@@ -26,17 +29,43 @@ pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
         created,
         is_ready: ready.is_some(),
         start_time: ready_since.map(|since| start_time(pod, since.since(created))),
+        in_place: last_start(pod),
     }
 }
 
 fn start_time(pod: &Value, until_last_ready: Duration) -> Duration {
-    if until_last_ready <= START_TIME_MAX {
-        return until_last_ready;
-    }
+    if until_last_ready <= START_TIME_MAX { until_last_ready } else { allowed_by_probes(pod) }
+}
 
-    // The probes say what the pod's author expects. The API server has filled in their defaults.
+fn last_start(pod: &Value) -> Option<LastStart> {
+    let can_restart_pod = |container: &&Value| {
+        items(&container["args"]).any(|word| word == "keep")
+            && items(&container["restartPolicyRules"]).any(|rule| rule["action"] == "RestartAllContainers")
+    };
+    let sidecar = items(&pod["spec"]["initContainers"]).find(can_restart_pod)?;
+    let status = items(&pod["status"]["initContainerStatuses"]).find(|status| status["name"] == sidecar["name"])?;
+
+    // The condition `Initialized` does not show an init container that runs again.
+    let has_started = items(&pod["status"]["initContainerStatuses"]).all(|status| {
+        let is_sidecar = |one: &Value| one["name"] == status["name"] && one["restartPolicy"] == "Always";
+        status["state"]["running"].is_null() || items(&pod["spec"]["initContainers"]).any(is_sidecar)
+    });
+
+    Some(LastStart {
+        at: text(&status["state"]["running"]["startedAt"]).and_then(time)?,
+        restarts: number(&status["restartCount"]).try_into().unwrap_or(u32::MAX),
+        allowed: if has_started { allowed_by_probes(pod) } else { INIT_CONTAINER_TIME },
+    })
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The probes say what the pod's author expects. The API server has filled in their defaults.
+fn allowed_by_probes(pod: &Value) -> Duration {
     let mut seconds = 0;
-    for container in pod["spec"]["containers"].as_array().into_iter().flatten() {
+    for container in items(&pod["spec"]["containers"]) {
         let of = |probe: &str, field: &str| container[probe][field].as_u64().unwrap_or(0);
         let startup = of("startupProbe", "initialDelaySeconds")
             + of("startupProbe", "periodSeconds") * of("startupProbe", "failureThreshold");

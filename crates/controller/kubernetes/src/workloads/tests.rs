@@ -46,6 +46,26 @@ fn only_a_ready_pod_has_a_start_time() {
 }
 
 #[test]
+fn only_a_running_sidecar_with_the_rule_restarts_in_place() {
+    let sidecar = |action: &str| json!({"name": "keep", "args": ["keep"], "restartPolicy": "Always", "restartPolicyRules": [{"action": action}]});
+    let running = json!({"running": {"startedAt": "2027-01-01T00:00:00Z"}});
+
+    for (action, of_sidecar, of_migration, allowed) in [
+        ("RestartAllContainers", &running, &Value::Null, Some(5)),
+        ("RestartAllContainers", &running, &running, Some(300)),
+        ("RestartAllContainers", &Value::Null, &Value::Null, None),
+        ("Restart", &running, &Value::Null, None),
+    ] {
+        let pod = json!({
+            "spec": {"initContainers": [sidecar(action), {"name": "migrate"}], "containers": [{"readinessProbe": {"periodSeconds": 5}}]},
+            "status": {"initContainerStatuses": [{"name": "keep", "state": of_sidecar}, {"name": "migrate", "state": of_migration}]},
+        });
+
+        assert_eq!(decode::origin("shop", &pod).in_place.map(|start| start.allowed.as_secs()), allowed);
+    }
+}
+
+#[test]
 fn spec_can_forbid_a_restart() {
     let obstacle = |object: Value| decode::workload(&owner("StatefulSet"), &object).obstacle;
     assert_eq!(obstacle(json!({})), Some(Obstacle::NotRequested));
@@ -134,6 +154,8 @@ async fn pod_leads_to_its_deployment_until_it_is_deleted() {
     ] {
         let mut metadata = owned_by("apps/v1", "ReplicaSet", "web-1");
         metadata["deletionTimestamp"] = json!(deleted);
+        metadata["namespace"] = json!("shop");
+        metadata["name"] = json!("a");
 
         let mut replica_set = owned_by("apps/v1", "Deployment", "web");
         replica_set["uid"] = json!(uid);
@@ -141,7 +163,7 @@ async fn pod_leads_to_its_deployment_until_it_is_deleted() {
         let pods = Answer::Json(200, json!({"metadata": {}, "items": [{"metadata": metadata}]}));
         let api = FakeApi::new([pods], Answer::Json(200, json!({"metadata": replica_set})));
         let origin = KubeWorkloads::new(api.client(), RestartLimits::default()).origin(&pod).await.unwrap();
-        assert_eq!(origin.map(|origin| origin.owner.map(|owner| owner.kind)), expected);
+        assert_eq!(origin.map(|(_, origin)| origin.owner.map(|owner| owner.kind)), expected);
     }
 }
 

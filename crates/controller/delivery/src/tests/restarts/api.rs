@@ -18,7 +18,7 @@ use domain::announcement::Announcement;
 use domain::ids::{PodRef, Timestamp};
 use domain::pod::Pod;
 use domain::problem::Problem;
-use domain::restart::{Obstacle, Origin, Owner, OwnerKind, Workload};
+use domain::restart::{LastStart, Obstacle, Origin, Owner, OwnerKind, Workload};
 
 /// The time limit of a request.
 const HANG: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub(super) fn pod(namespace: &str, application: usize, number: usize) -> Pod {
     pod
 }
 
-fn numbers(pod: &str) -> Option<(usize, usize)> {
+pub(super) fn numbers(pod: &str) -> Option<(usize, usize)> {
     let (application, number) = pod.split_once('.')?;
     Some((application.parse().unwrap(), number.parse().unwrap()))
 }
@@ -73,21 +73,26 @@ impl Api {
 
 #[async_trait]
 impl Workloads for Api {
-    async fn origin(&self, pod: &PodRef) -> Result<Option<Origin>, Problem> {
+    async fn origin(&self, pod: &PodRef) -> Result<Option<(Pod, Origin)>, Problem> {
+        *self.reads.lock() += 1;
         let (index, number) = numbers(&pod.name).unwrap();
         Ok(self.with(index, |application| {
             let found = application.workload.pods.iter().find(|other| other.number == number)?;
             let kind =
                 if application.spec.kind == Kind::Deployment { OwnerKind::Deployment } else { OwnerKind::StatefulSet };
             let name: Arc<str> = index.to_string().into();
-            Some(Origin {
+            let start_time = Duration::from_secs(application.spec.start_seconds);
+            let start = LastStart { at: found.started, restarts: found.restarts, allowed: start_time };
+
+            let origin = Origin {
                 owner: Ok(Owner { namespace: pod.namespace.clone(), kind, uid: name.clone(), name }),
                 restarted_at: timestamp(found.template),
                 created: found.created,
                 is_ready: found.state == PodState::Ready,
-                start_time: (found.state == PodState::Ready)
-                    .then(|| std::time::Duration::from_secs(application.spec.start_seconds)),
-            })
+                start_time: (found.state == PodState::Ready).then_some(start_time),
+                in_place: application.spec.in_place.then_some(start),
+            };
+            Some((self::pod(&pod.namespace, index, number), origin))
         }))
     }
 

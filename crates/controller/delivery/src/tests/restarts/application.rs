@@ -14,8 +14,8 @@ pub(super) const TTL: Duration = Duration::from_secs(1_200);
 /// A rollout without progress for this long is stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(600);
 
-/// The interval, the start of a leader, a read, and the first patches of neighbours that hang.
-const DELAY_MAX: Duration = Duration::from_secs(150);
+/// The pace of a workload whose quick restarts are used up, a report, and a read.
+const DELAY_MAX: Duration = Duration::from_secs(100);
 
 /// In any time, a workload has at most this many restarts, plus one for each minute.
 const QUICK_RESTARTS: u64 = 5;
@@ -43,10 +43,13 @@ pub(super) struct Spec {
     pub(super) replicas: usize,
     pub(super) start_seconds: u64,
     pub(super) fault: Option<Fault>,
+    /// Its pods can restart their containers.
+    pub(super) in_place: bool,
 }
 
 impl Spec {
-    pub(super) const HEALTHY: Self = Self { kind: Kind::Deployment, replicas: 1, start_seconds: 20, fault: None };
+    pub(super) const HEALTHY: Self =
+        Self { kind: Kind::Deployment, replicas: 1, start_seconds: 20, fault: None, in_place: false };
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,8 +80,8 @@ pub(super) struct Application {
     was_undone: bool,
     /// No user has undone, scaled or deleted anything. The numbers of a status do not show all progress after that.
     pub(super) is_undisturbed: bool,
-    /// It is the only workload of its first leader, and no user has changed it.
-    pub(super) is_alone: bool,
+    /// It still has its first leader, and no user has changed it.
+    pub(super) is_untouched: bool,
 }
 
 impl Application {
@@ -97,7 +100,7 @@ impl Application {
             due_since: None,
             was_undone: false,
             is_undisturbed: true,
-            is_alone: false,
+            is_untouched: false,
         };
 
         for _ in 0..=spec.replicas {
@@ -135,7 +138,7 @@ impl Application {
 
     /// When the credentials of an outdated pod expire.
     pub(super) fn expiry(&self, pod: &Pod) -> Option<Timestamp> {
-        self.changes.iter().find(|change| pod.created < change.at).map(|change| change.at.plus(TTL))
+        self.changes.iter().find(|change| pod.started < change.at).map(|change| change.at.plus(TTL))
     }
 
     pub(super) fn outdated_pods(&self) -> impl Iterator<Item = &Pod> {
@@ -161,10 +164,10 @@ impl Application {
     fn start_pods(&mut self, now: Timestamp) {
         let pending = self.pending_pod();
         for pod in &mut self.workload.pods {
-            let value = self.changes.iter().rfind(|change| change.at <= pod.created);
+            let value = self.changes.iter().rfind(|change| change.at <= pod.started);
             let can_start = !pod.template.is_broken && value.is_none_or(|value| !value.is_wrong);
-            let has_started = pod.created.plus(Duration::from_secs(self.spec.start_seconds)) <= now;
-            let is_outdated = self.changes.iter().any(|change| pod.created < change.at);
+            let has_started = pod.started.plus(Duration::from_secs(self.spec.start_seconds)) <= now;
+            let is_outdated = self.changes.iter().any(|change| pod.started < change.at);
             if self.spec.fault == Some(Fault::Unready) && is_outdated {
                 pod.state = PodState::Unready;
             } else if can_start && has_started && pending != Some(pod.number) {
@@ -219,12 +222,26 @@ impl Application {
         self.workload.reconcile(now);
     }
 
+    pub(super) fn restart_in_place(&mut self, number: usize, now: Timestamp) {
+        let pod = self.workload.pods.iter_mut().find(|pod| pod.number == number).unwrap();
+        let has_wrong_value =
+            self.changes.iter().rfind(|change| change.at <= pod.started).is_some_and(|one| one.is_wrong);
+        let would_start = pod.state == PodState::Starting && !pod.template.is_broken && !has_wrong_value;
+        let was_working = pod.state == PodState::Ready || would_start;
+
+        *pod = Pod { started: now, restarts: pod.restarts + 1, state: PodState::Starting, ..pod.clone() };
+        self.events.remove(&number);
+        if was_working {
+            self.violate("Interruption", "a pod that works is restarted in place", now);
+        }
+    }
+
     /// An outdated pod with the current template is not ready, long after a working one would be.
     fn has_failed_new_pod(&self, now: Timestamp) -> bool {
         let limit = Duration::from_secs(2 * self.spec.start_seconds);
 
         self.outdated_pods().any(|pod| {
-            pod.template == self.workload.template && pod.state != PodState::Ready && pod.created.plus(limit) < now
+            pod.template == self.workload.template && pod.state != PodState::Ready && pod.started.plus(limit) < now
         })
     }
 
@@ -265,7 +282,7 @@ impl Application {
             is_possible && self.obstacle.is_none() && status.old_pods == 0 && self.reporting_pods().next().is_some();
         self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
 
-        let is_quick = self.is_alone && (self.restarts.len() as u64) < QUICK_RESTARTS;
+        let is_quick = self.is_untouched && (self.restarts.len() as u64) < QUICK_RESTARTS;
         let delay_max = if is_quick { QUICK_DELAY_MAX } else { DELAY_MAX };
         if self.due_since.is_some_and(|since| since.plus(delay_max) < now) {
             self.violate("Delay", "a restart waits without a reason", now);
@@ -276,6 +293,14 @@ impl Application {
     pub(super) fn check_end(&mut self, now: Timestamp) {
         if self.reporting_pods().any(|pod| !self.has_event(pod.number, "RestartBlocked")) {
             self.violate("Remedy", "an outdated pod stays without RestartBlocked", now);
+        }
+
+        let pods = &self.workload.pods;
+        let can_work = self.changes.last().is_none_or(|last| !last.is_wrong)
+            && pods.iter().all(|pod| !pod.template.is_broken)
+            && matches!(self.spec.fault, None | Some(Fault::Unready));
+        if self.spec.in_place && can_work && pods.iter().any(|pod| pod.state != PodState::Ready) {
+            self.violate("Recovery", "a pod stays unready although its value is corrected", now);
         }
     }
 

@@ -2,12 +2,15 @@
 
 use wire::report::Failure;
 
-use super::Rig;
-use super::application::{Fault, Spec};
+use super::application::{Change, Fault, Spec};
 use super::kubernetes::Kind;
+use super::{Rig, deadline};
 use crate::clock::Clock as _;
+use crate::tests::fixtures::token_of;
 use domain::announcement::Announcement;
-use domain::restart::Obstacle;
+use domain::restart::{Obstacle, RestartLimits};
+
+const TEN_PLACES: RestartLimits = RestartLimits { in_flight: Some(10), interval: None, allows_rollouts: false };
 
 const THREE: Spec = Spec { replicas: 3, ..Spec::HEALTHY };
 
@@ -151,7 +154,7 @@ async fn unready_stateful_set_is_told_at_once() {
     let rig = Rig::changed(Spec { kind: Kind::OrderedReady, fault: Some(Fault::Unready), ..THREE }).await;
     rig.run_for(20).await;
 
-    for remedy in ["delete the pod", "liveness probe", "restart-containers"] {
+    for remedy in ["delete the pod", "restarts.inPlace"] {
         rig.ensure_blocked(remedy);
     }
 
@@ -266,26 +269,76 @@ async fn refused_workloads_hold_up_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn five_hundred_workloads_restart_ten_at_a_time() {
-    let quick = Spec { start_seconds: 10, ..Spec::HEALTHY };
-    let rig = Rig::new(std::iter::repeat_n(("shop", quick), 500).chain([("bank", quick); 5])).await;
+async fn five_hundred_workloads_restart_once_and_at_once() {
+    let mut rig = Rig::new(std::iter::repeat_n(("shop", Spec::HEALTHY), 500)).await;
     rig.change_secret(false);
-    rig.run_for(1_100).await;
 
-    let bank = rig.restarts("bank");
-    assert!(bank.len() == 5 && bank[4] < 50, "the small namespace waits: {bank:?}");
+    for (pod, report) in rig.due_reports() {
+        rig.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await.unwrap();
+    }
+    rig.env.advance(3).await;
+    assert!((100..400).contains(&rig.restarts("shop").len()), "{:?}", rig.restarts("shop"));
 
-    let mut all = [rig.restarts("shop"), bank].concat();
-    all.sort_unstable();
-    assert_eq!(all.len(), 505);
-    assert!(all.windows(11).all(|times| times[10] - times[0] >= quick.start_seconds), "{all:?}");
+    rig.replace_leader().await;
+    rig.run_for(100).await;
+    rig.ensure(500, 0);
+    assert!(rig.restarts("shop")[499] <= 30 + 10, "{:?}", rig.restarts("shop"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_rollouts_free_their_places() {
-    let rig = Rig::new([("shop", Spec { start_seconds: 500, ..Spec::HEALTHY }); 11]).await;
-    rig.change_secret(false);
-    rig.run_for(400).await;
-    let restarts = rig.restarts("shop");
-    assert!((300..=302).contains(&(restarts[10] - restarts[0])), "{restarts:?}");
+async fn stuck_rollouts_delay_neither_their_correction_nor_others() {
+    for limits in [RestartLimits::default(), TEN_PLACES] {
+        let rig =
+            Rig::with_limits([("shop", Spec::HEALTHY); 10].into_iter().chain([("bank", Spec::HEALTHY)]), limits).await;
+        let change = |indexes: std::ops::Range<usize>, is_wrong| {
+            let change = Change { at: rig.env.now(), is_wrong };
+            indexes.for_each(|index| rig.api.with(index, |application| application.change_secret(change)));
+        };
+
+        change(0..10, true);
+        rig.run_for(60).await;
+        change(10..11, false);
+        rig.run_for(10).await;
+        assert_eq!(rig.restarts("bank").len(), usize::from(limits.in_flight.is_none()));
+
+        change(0..10, false);
+        rig.run_for(40).await;
+        assert_eq!(rig.restarts("shop").len(), 20);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_change_reads_each_object_once() {
+    let rig = Rig::changed(Spec { replicas: 2, start_seconds: 1, ..Spec::HEALTHY }).await;
+    rig.run_for(300).await;
+
+    rig.ensure(1, 0);
+    assert_eq!(*rig.api.reads.lock(), 2 + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn release_with_a_wrong_value_recovers_without_a_revision() {
+    for kind in [Kind::Deployment, Kind::OrderedReady, Kind::Parallel] {
+        let rig = Rig::with(Spec { kind, in_place: true, ..THREE }).await;
+        rig.change_secret(true);
+        rig.api.with(0, |application| application.release(false, rig.env.now()));
+        rig.run_for(60).await;
+
+        rig.change_secret(false);
+        rig.run_for(200).await;
+        rig.ensure(0, 0);
+        assert_eq!(rig.env.announced("RestartBlocked"), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn places_limit_the_rollouts_until_one_is_too_slow() {
+    for (start_seconds, waits) in [(10, 10..=20), (500, 300..=302)] {
+        let rig = Rig::with_limits([("shop", Spec { start_seconds, ..Spec::HEALTHY }); 11], TEN_PLACES).await;
+        rig.change_secret(false);
+        rig.run_for(400).await;
+
+        let restarts = rig.restarts("shop");
+        assert!(restarts[9] == restarts[0] && waits.contains(&(restarts[10] - restarts[0])), "{restarts:?}");
+    }
 }

@@ -35,6 +35,9 @@ pub(super) struct Pod {
     pub(super) ordinal: usize,
     pub(super) template: Template,
     pub(super) created: Timestamp,
+    /// Its containers have the values of this time.
+    pub(super) started: Timestamp,
+    pub(super) restarts: u32,
     pub(super) state: PodState,
 }
 
@@ -151,7 +154,15 @@ impl Workload {
     }
 
     fn create(&mut self, ordinal: usize, template: Template, now: Timestamp) {
-        self.pods.push(Pod { number: self.created_pods, ordinal, template, created: now, state: PodState::Starting });
+        self.pods.push(Pod {
+            number: self.created_pods,
+            ordinal,
+            template,
+            created: now,
+            started: now,
+            restarts: 0,
+            state: PodState::Starting,
+        });
         self.created_pods += 1;
     }
 

@@ -34,17 +34,22 @@ struct Rig {
     env: TestEnv,
     reports: Reports,
     api: Arc<Api>,
+    limits: RestartLimits,
     /// What each outdated pod also reports.
     failure: Option<Failure>,
 }
 
 impl Rig {
-    /// A leader that has led for 30 s, and so restarts any workload.
     async fn new(specs: impl IntoIterator<Item = (&'static str, Spec)>) -> Self {
+        Self::with_limits(specs, RestartLimits::default()).await
+    }
+
+    /// A leader that has led for 30 s, and so knows which places are taken.
+    async fn with_limits(specs: impl IntoIterator<Item = (&'static str, Spec)>, limits: RestartLimits) -> Self {
         let env = TestEnv::new();
         let applications = specs.into_iter().map(|(namespace, spec)| (namespace, Application::new(spec))).collect();
         let api = Arc::new(Api { applications: Mutex::new(applications), reads: Mutex::new(0), clock: env.clone() });
-        let rig = Self { env, reports: Reports::default(), api, failure: None };
+        let rig = Self { env, reports: Reports::default(), api, limits, failure: None };
         rig.lead();
         rig.env.advance(30).await;
         rig
@@ -54,7 +59,7 @@ impl Rig {
         let reports = self.reports.clone();
         let ports = Ports { feed: self.api.clone(), recorder: self.api.clone(), ..self.env.ports() };
         let leadership = self.env.leadership();
-        let restarts = Restarts { workloads: self.api.clone(), limits: RestartLimits::default() };
+        let restarts = Restarts { workloads: self.api.clone(), limits: self.limits };
         tokio::spawn(async move { reports.run(ports, leadership, Some(restarts)).await });
     }
 
@@ -92,7 +97,11 @@ impl Rig {
     async fn run_for(&self, seconds: u64) {
         for _ in 0..seconds / STEP {
             for (pod, report) in self.due_reports() {
-                let _gone_meanwhile = self.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await;
+                let answer = self.reports.receive(&token_of(&pod), pod.ips[0], report, deadline()).await;
+                if answer.is_ok_and(|answer| answer.restarts_in_place) {
+                    let (index, number) = api::numbers(&pod.reference.name).unwrap();
+                    self.api.with(index, |application| application.restart_in_place(number, self.env.now()));
+                }
             }
             self.env.advance(STEP / 2).await;
             self.each(|application| application.tick(self.env.now()));

@@ -20,7 +20,7 @@ async fn forged_owner_and_other_address_restart_nothing() {
     assert!(rig.reports.receive(&token_of(&own), "10.9.9.9".parse().unwrap(), report, deadline()).await.is_err());
 
     rig.env.advance(60).await;
-    assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 1));
+    assert_eq!((rig.restarts("shop").len(), rig.env.announced("RestartBlocked")), (0, 0));
 }
 
 #[tokio::test(start_paused = true)]

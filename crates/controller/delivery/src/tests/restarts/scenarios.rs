@@ -42,8 +42,10 @@ struct Scenario {
 fn scenario() -> impl Strategy<Value = Scenario> {
     let kind = prop::sample::select(vec![Kind::Deployment, Kind::Deployment, Kind::OrderedReady, Kind::Parallel]);
     let fault = prop::sample::select(vec![Fault::Refuses, Fault::Reverts, Fault::Unready, Fault::OnePending]);
-    let spec = (kind, 1..=3_usize, prop::sample::select(vec![10, 40, 250]), prop::option::of(fault))
-        .prop_map(|(kind, replicas, start_seconds, fault)| Spec { kind, replicas, start_seconds, fault });
+    let spec =
+        (kind, 1..=3_usize, prop::sample::select(vec![10, 40, 250]), prop::option::of(fault), any::<bool>()).prop_map(
+            |(kind, replicas, start_seconds, fault, in_place)| Spec { kind, replicas, start_seconds, fault, in_place },
+        );
     let neighbour = prop::sample::select(vec![Fault::Refuses, Fault::Hangs]);
 
     let event = prop_oneof![
@@ -69,7 +71,7 @@ async fn run(scenario: Scenario) -> Option<String> {
     let neighbours = scenario.neighbours.iter().map(|fault| Spec { fault: Some(*fault), ..Spec::HEALTHY });
     let mut rig = Rig::new(neighbours.chain([scenario.spec]).map(|spec| ("shop", spec))).await;
     let own = scenario.neighbours.len();
-    rig.api.with(own, |application| application.is_alone = own == 0);
+    rig.api.with(own, |application| application.is_untouched = true);
 
     for (event, steps) in scenario.events {
         let now = rig.env.now();
@@ -85,7 +87,7 @@ async fn run(scenario: Scenario) -> Option<String> {
 
         rig.api.with(own, |application| {
             application.is_undisturbed &= !matches!(event, Event::Undo | Event::DeletePod | Event::Scale(_));
-            application.is_alone &= matches!(event, Event::Change { .. } | Event::Changes(_));
+            application.is_untouched &= matches!(event, Event::Change { .. } | Event::Changes(_));
             application.workload.reconcile(rig.env.now());
         });
 

@@ -56,6 +56,14 @@ fn blocked_restart_makes_the_old_expiry_a_warning() {
 }
 
 #[test]
+fn pod_of_a_deleted_workload_gets_no_event() {
+    let table = &mut Table::new(Timestamp(0));
+    record_at(table, "web", "outdated", Obstacle::OwnerGone, 0).unwrap();
+
+    assert_eq!(reasons(table, 1), [""; 0]);
+}
+
+#[test]
 fn unready_pod_counts_for_the_critical_alert() {
     let table = &mut Table::new(Timestamp(0));
     record_at(table, "web", "outdated", Obstacle::Unready, 0).unwrap();
@@ -74,8 +82,7 @@ fn first_answer_says_that_restarts_are_off() {
 #[test]
 fn only_a_setting_rules_a_restart_out() {
     let owner = Owner { namespace: "shop".into(), kind: OwnerKind::StatefulSet, name: "web".into(), uid: "1".into() };
-    let origin =
-        Origin { owner: Ok(owner), restarted_at: None, created: Timestamp(0), is_ready: false, start_time: None };
+    let origin = Origin { owner: Ok(owner), is_ready: false, ..Origin::blocked(Obstacle::NoOwner) };
     let pod = Arc::new(mk_pod("shop", "web", "web", Target::Missing));
     let report = Report::parse("outdated").unwrap();
 
