@@ -53,8 +53,11 @@ mesh: ""
 # annotation. Needs Kubernetes 1.30: docs/rotation.md.
 restarts:
   enabled: false
-  # The number of rollouts at the same time.
-  inFlight: 10
+  # A pod that is not ready, and that no rollout would replace, restarts its containers after a change. The pods of these
+  # workloads then run only on nodes of Kubernetes 1.36 or later.
+  inPlace: false
+  # The number of rollouts at the same time, up to 100. With 0, there is no limit.
+  inFlight: 0
   # The least time between two restarts of one workload, such as 10m. If empty: five quick restarts, then one a minute.
   interval: ""
   # Also restarts Argo Rollouts. Their controller evicts a pod before it starts the next.
@@ -70,6 +73,7 @@ watcher:
   # Refreshes only the pods with these labels, such as "tier!=database".
   refreshSelector: ""
   # How often it asks Vault for each path of those pods, up to 60. Each request is in its audit log: docs/vault.md#size-vault.
+  # With `auto`, that is from once a minute to every 3 s, by the number of pods that share the path.
   refreshIntervalSeconds: 5
   # Its login with its service account. `kubernetes-vault apply` creates the role.
   vault:

@@ -142,7 +142,7 @@ impl DeliveryMetrics {
             ))?,
             oldest_waiting: metrics.gauge(metric(
                 "oldest_waiting_pod_seconds",
-                "How long the oldest waiting init container has run; 0 while none waits.",
+                "How long the oldest waiting pod has waited, over all runs of its init container; 0 while none waits.",
             ))?,
             refused_pods: metrics.gauge(metric(
                 "refused_pods",

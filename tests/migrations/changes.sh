@@ -116,6 +116,7 @@ measure_changes() {
     row "of that, from the tool's first read" "$(awk '$1 > 0 { print $3 }' "$WORK/times" | mean_and_p95)"
 
     kill "$receiver"
+    quietly kubectl rollout status deployment -l copy --timeout="${STEP_SECONDS}s"
     quietly kubectl delete -f "$WORK/copies.json" --wait=false
     await '<0>' sh -c 'echo "<$(kubectl get pods -o name | grep -c "^pod/web-[0-9]*-.*-")>"'
 }

@@ -1,7 +1,7 @@
 # The spec of the MutatingAdmissionPolicy, which turns the label into a complete pod: docs/annotations.md.
 #
 # The chart and the command put their settings in front of the variables: audience, caConfigMap, calls, env, image,
-# imagePullPolicy, imagePullSecrets, resources, roleIdConfigMap, securityContext, unresolvedReferences and
+# imagePullPolicy, imagePullSecrets, inPlace, resources, roleIdConfigMap, securityContext, unresolvedReferences and
 # watched. They append the files in mutating/, which continue the list of variables. For the label vault-role, the chart
 # replaces the selector and 0-login.yaml with the files in policies/.
 #

@@ -29,7 +29,7 @@ variables:
   - name: options
     expression: |-
       [variables.label, 'vault-all-keys', 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', variables.marker,
-        'vault-keep', 'vault-literal-env', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh',
+        'vault-keep', 'vault-literal-env', 'vault-may-expire', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh',
         'vault-refresh-interval', 'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files',
         'vault-secrets-path', 'vault-unresolved-references']
   # The mutating policy writes vault-escaped. A chart may give vault-references to all of its objects.

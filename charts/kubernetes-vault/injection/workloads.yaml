@@ -36,8 +36,8 @@ variables:
   - name: options
     expression: |-
       ['vault-all-keys', 'vault-containers', 'vault-cpu', 'vault-credentials', 'vault-discard-token', 'vault-keep', 'vault-literal-env',
-        'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh', 'vault-refresh-interval', 'vault-resolve',
-        'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path', 'vault-unresolved-references']
+        'vault-may-expire', 'vault-memory', 'vault-on-change', 'vault-readiness', 'vault-refresh', 'vault-refresh-interval',
+        'vault-resolve', 'vault-run-as-user', 'vault-secret-env', 'vault-secret-files', 'vault-secrets-path', 'vault-unresolved-references']
 
   # Each of the next lists has an item for the new object, and after an update of a workload one for the old object.
   - name: objects
@@ -231,23 +231,29 @@ variables:
       ].map(login, variables.isPod || !variables.isOurs[i] || login in variables.restartsFor || login in variables.loginsOff ||
           variables.annotations[i][?'pod.boostport.com/vault-on-change'].orValue('') != 'restart' ? '' :
         'has vault-on-change: restart, but restarts are off, so it would keep an old password. Set restarts.enabled=true' +
-        (login == 'vault-role' ? ' and serviceAccountLogin.rolesHaveAudience=true' : '') + ' in the chart, or write restart-containers')[0])
-  # Only the form of a path tells that it has a lease. A pod that ends, as that of a Job, may not outlive one.
-  - name: leaseEnds
+        (login == 'vault-role' ? ' and serviceAccountLogin.rolesHaveAudience=true' : '') + ' in the chart')[0])
+  # Only the form of a path tells that its credentials end. A pod that ends, as that of a Job, may not outlive them, and
+  # neither may an init container. The sidecar updates a file, and only a restart updates a variable.
+  - name: endingPaths
     expression: |-
-      variables.indexes.map(i, variables.isLabelled[i] && variables.markers[i] == '' && !variables.isPod &&
-        variables.templates[i].spec.?restartPolicy.orValue('Always') == 'Always' &&
-        !['keep', 'on-change'].exists(name, 'pod.boostport.com/vault-' + name in variables.annotations[i]) &&
-        variables.annotations[i][?'pod.boostport.com/vault-readiness'].orValue('') != 'true' && (
-          ['secret-env', 'secret-files'].map(name, variables.annotations[i][?('pod.boostport.com/vault-' + name)].orValue('')
-            .findAll(r'(?m)^\s*[^\s#].*').join('\n')) +
-          (variables.annotations[i][?'pod.boostport.com/vault-literal-env'].orValue('') == 'true' ? [] :
-            variables.containers[i].map(c, c.?env.orValue([]).map(e, e.?value.orValue('')).join('\n').findAll(r'vault:[\w~]\S*#').join('\n')))
-        ).exists(text, text.findAll(r'[\w.~/-]+/(creds|sts)/[\w.-]+([\s#?"\x27]|$)').exists(path,
-          !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))
-        ? 'reads credentials with a lease, which nothing would renew. Give the pod template the annotation ' +
-          'pod.boostport.com/vault-on-change: restart. If they need no renewal, give it pod.boostport.com/vault-keep: "false"'
-        : '')
+      variables.indexes.map(i, [['keep', 'literal-env', 'may-expire', 'on-change', 'readiness', 'secret-env', 'secret-files'].map(name,
+          string(variables.annotations[i][?('pod.boostport.com/vault-' + name)].orValue('')))].map(own,
+        !variables.isLabelled[i] || variables.markers[i] != '' || variables.isPod ||
+          variables.templates[i].spec.?restartPolicy.orValue('Always') != 'Always' ||
+          own[0] == 'false' || own[2] == 'true' || own[3].startsWith('restart') || own[4] == 'true' ? [] :
+        [variables.templates[i].spec.?initContainers.orValue([]).map(c, !has(c.restartPolicy), string(c.name))].map(exiting, (
+          own[5].findAll(r'(?m)^[ \t]*[^\s#].*').filter(line, !(line.trim().split('/')[0] in exiting)) +
+          (own[0] == 'true' || own[3] != '' ? [] : own[6].findAll(r'(?m)^\s*[^\s#].*')) +
+          (own[1] == 'true' ? [] : variables.containers[i].map(c, !(c.name in exiting),
+            c.?env.orValue([]).map(e, e.?value.orValue('')).join('\n').findAll(r'vault:[\w~]\S*#').join('\n')))
+        ).join('\n').findAll(r'[\w.~/-]+/(creds|sts|issue|static-creds?)/[\w.-]+([\s#?"\x27]|$)').filter(path,
+          !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))[0])[0])
+  - name: credentialsEnd
+    expression: |-
+      variables.endingPaths.map(paths, size(paths) == 0 ? '' :
+        'reads credentials that expire or rotate, and would keep running with the old ones. Give the pod template the ' +
+        'annotation pod.boostport.com/vault-on-change: restart. For a file that the application reads again, ' +
+        'pod.boostport.com/vault-keep: "true" is enough. If they may end, give it pod.boostport.com/vault-may-expire: "true"')
 
   # The policy that refuses reports what only the new object has, if a user has written that. The other one reports the rest.
   - name: reported
@@ -258,7 +264,7 @@ variables:
     expression: |-
       !variables.isChecked || variables.isRunningPod ? '' : (variables.isPod && variables.refuses ? [variables.loginIsOff] : [
         variables.missingLabel, variables.loginIsOff, variables.misplaced, variables.asLabels, variables.withoutPrefix,
-        variables.notReplaced, variables.notApplied, variables.restartsAreOff, variables.leaseEnds
+        variables.notReplaced, variables.notApplied, variables.restartsAreOff, variables.credentialsEnd
       ]).filter(texts, texts.map(text, text != '') in variables.reported).map(texts, variables.subject + ' ' + texts[0]).join('. ')
 # This list comes last, because the chart's policies/advice.yaml continues it.
 validations:

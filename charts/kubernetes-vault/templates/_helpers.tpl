@@ -108,7 +108,9 @@ annotations:
 {{- $_ := set $own "calls" (dict "address" ":45680") -}}
 {{- end -}}
 {{- if .Values.restarts.enabled -}}
-{{- $_ := set $own "restarts" (empty .Values.restarts.interval | ternary (omit .Values.restarts "interval") .Values.restarts) -}}
+{{- $restarts := omit .Values.restarts "inPlace" -}}
+{{- range list "inFlight" "interval" }}{{ if empty (get $restarts .) }}{{ $_ := unset $restarts . }}{{ end }}{{ end -}}
+{{- $_ := set $own "restarts" $restarts -}}
 {{- end -}}
 {{- $config := mergeOverwrite $own (include "kubernetes-vault.installationConfig" . | fromYaml) (deepCopy .Values.config) -}}
 {{- $mount := include "kubernetes-vault.pkiMount" . -}}

@@ -132,6 +132,7 @@ the `name`, `label` and `marker` of the policy that applies the same rules to wo
   "imagePullSecrets" ($values.imagePullSecrets | default list)
   "resources" $values.resources
   "securityContext" ($values.securityContext | default dict)
+  "inPlace" (and .root.Values.restarts.enabled .root.Values.restarts.inPlace | default false)
   "unresolvedReferences" $values.unresolvedReferences -}}
 {{- range $key, $value := .settings }}{{ $_ := set $settings $key $value }}{{ end -}}
 {{- with include "kubernetes-vault.keyExchange" .root -}}

@@ -40,7 +40,7 @@ spec:
             - --vault-requests-per-second={{ $values.vault.requestsPerSecond | int }}
             {{- if $values.refresh }}
             - --refresh
-            - --refresh-interval-seconds={{ int $values.refreshIntervalSeconds }}
+            - --refresh-interval-seconds={{ toString $values.refreshIntervalSeconds }}
             {{- with $values.refreshSelector }}
             - {{ print "--refresh-selector=" . | quote }}
             {{- end }}

@@ -120,6 +120,7 @@ pub(crate) struct ContainerStatus {
     pub(crate) state: ContainerState,
     pub(crate) last_state: ContainerState,
     pub(crate) restart_count: u32,
+    pub(crate) ready: bool,
 }
 
 #[derive(Clone, Default, Deserialize)]

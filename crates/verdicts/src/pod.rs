@@ -34,6 +34,10 @@ pub struct Pod {
     pub follows_refresh: bool,
     /// The watcher's `--refresh-selector` does not match its labels.
     pub is_excluded_from_refresh: bool,
+    /// It is `None` unless a change of its secrets restarts its workload.
+    pub rolling: Option<Rolling>,
+    /// How often its containers were restarted, and its value of `vault-refresh`. Each makes the sidecar's summary old.
+    pub disturbances: (u32, Option<u32>),
     /// It is meant to end, as the pod of a Job or of a task in Airflow.
     pub runs_to_completion: bool,
     /// The application gets a token, and may read any secret with it.
@@ -67,6 +71,15 @@ pub struct Pod {
     /// The init container's own VAULT_ADDR and VAULT_NAMESPACE are only compared, and never used.
     pub(crate) vault_address: Option<String>,
     pub(crate) vault_namespace: Option<String>,
+}
+
+/// What the watcher needs to know about a pod with `vault-on-change: restart`.
+pub struct Rolling {
+    /// Each rolling restart gives the new pods another value.
+    pub restarted_at: Option<String>,
+    /// The API server writes this time in UTC, so its text can be compared.
+    pub created: Option<String>,
+    pub is_ready: bool,
 }
 
 pub(crate) enum Evidence {
@@ -120,6 +133,13 @@ impl Pod {
             shows_no_secret && (needs_summary && summary.is_none() || hand_written.sidecar_may_have_own_references);
 
         let metadata = &object.metadata;
+        let refresh = references::summary::refresh_mark(view.option("refresh").as_bytes());
+        let statuses = || object.containers().map(|container| object.status_of(&container.name));
+        let rolling = (view.option("on-change") == "restart" && workload(object).is_some()).then(|| Rolling {
+            restarted_at: metadata.annotations.get("kubectl.kubernetes.io/restartedAt").cloned(),
+            created: metadata.creation_timestamp.clone(),
+            is_ready: object.spec.containers.iter().all(|container| object.status_of(&container.name).ready),
+        });
 
         Some(Self {
             workload: object.workload(),
@@ -130,6 +150,8 @@ impl Pod {
             is_terminating: metadata.deletion_timestamp.is_some(),
             follows_refresh: object.follows_refresh(),
             is_excluded_from_refresh: false,
+            rolling,
+            disturbances: (statuses().fold(0, |sum, status| status.restart_count.saturating_add(sum)), refresh),
             runs_to_completion: matches!(object.spec.restart_policy.as_str(), "Never" | "OnFailure"),
             has_only_token: shows_no_secret && !may_hide_secrets,
             has_long_refresh_interval: has_long_refresh_interval(&view),
@@ -149,7 +171,7 @@ impl Pod {
             sidecar: sidecar.map(|sidecar| sidecar.name.clone()),
             containers: Containers::of(object, &view, &status, sidecar),
             writer,
-            refresh: references::summary::refresh_mark(view.option("refresh").as_bytes()),
+            refresh,
             vault_address: setting(&view, "VAULT_ADDR"),
             vault_namespace: setting(&view, "VAULT_NAMESPACE"),
         })
@@ -157,6 +179,11 @@ impl Pod {
 
     pub fn has_node(&self) -> bool {
         !matches!(self.evidence, Evidence::NoNode)
+    }
+
+    /// Whether its init container has started after the time that the user has stated.
+    pub fn has_started_after(&self, times: Times) -> bool {
+        self.init_started_millis.zip(times.changed_seconds).is_some_and(|(started, changed)| started / 1_000 > changed)
     }
 
     pub fn has_sidecar(&self) -> bool {

@@ -76,6 +76,7 @@ enum ReplicaError {
 #[derive(Clone, Copy)]
 pub(crate) struct Accepted {
     pub(crate) is_restart_under_way: bool,
+    pub(crate) restarts_in_place: bool,
     pub(crate) restartable: Restartable,
 }
 
@@ -86,6 +87,7 @@ pub(crate) async fn report(identity: &IdentityVolume, report: &Report) -> Result
     let headers = response.headers();
     Ok(Accepted {
         is_restart_under_way: headers.contains_key(report::RESTART_HEADER),
+        restarts_in_place: headers.contains_key(report::IN_PLACE_HEADER),
         restartable: headers
             .get(report::RESTARTABLE_HEADER)
             .map_or(Restartable::Unknown, |code| Restartable::parse(code.as_bytes())),

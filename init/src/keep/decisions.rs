@@ -141,6 +141,13 @@ impl Machine {
         self.actions.extend(revocable.into_iter().map(Action::Release));
     }
 
+    /// Vault has accepted the token for a read of a secret. A step for that read must follow.
+    pub(crate) fn token_accepted(&mut self, id: TokenId, now: Time) {
+        if let Some(token) = self.tokens.iter_mut().find(|token| token.id() == id) {
+            token.accepted(now, self.settings.check_interval);
+        }
+    }
+
     /// `usages`: for each source.
     pub(crate) fn health(&self, usages: &[Usage]) -> Health {
         let no_token = Health { failure: Some(Failure::NoToken), ..Health::default() };

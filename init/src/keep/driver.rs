@@ -19,7 +19,7 @@ use super::report::summary_log::SummaryLog;
 use super::report::warnings::ValueWarnings;
 use super::report::written_secrets::WrittenSecrets;
 use super::secrets::container_starts::ContainerStarts;
-use super::secrets::driver::{Finished, SecretDriver, VersionChange};
+use super::secrets::driver::{Finished, Read, SecretDriver, VersionChange};
 use super::secrets::edits::Edits;
 use super::secrets::refresh::Refresh;
 use super::secrets::repeats::Repeats;
@@ -29,7 +29,6 @@ use super::token::store::TokenStore;
 use super::token::vault_ca;
 use super::token::{REQUEST_MAX, Request, TokenId};
 use crate::clock::{Clocks, Time};
-use crate::config::OnChange;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::{restart_mark, token_file};
@@ -96,9 +95,7 @@ pub(crate) async fn run(context: Arc<Context>, login: Login, mut sigterm: Signal
 
     let seed = entropy::random().unwrap_or(0);
     let mut machine = Machine::new(settings, saved, current, sources.unwrap_or_default(), now.boot, seed);
-    if matches!(config.on_change, Some(OnChange::RestartContainers))
-        && restart_mark::has_init_container_run(&context.directory)
-    {
+    if context.restarts_on_change() && restart_mark::has_init_container_run(&context.directory) {
         machine.release_unused();
         if let Some(secrets) = &secrets {
             secrets.histories().forget_earlier_values();
@@ -195,8 +192,8 @@ impl Driver {
                     return Ok(self.on_finished(finished));
                 }
                 Some(ended) = self.reports.next_answer() => {
-                    if let Some(is_rolling_out) = ended.map_err(|_| ExitError::panicked())? {
-                        self.changes.on_controller_answered(is_rolling_out, Clocks::read().boot);
+                    if let Some(answer) = ended.map_err(|_| ExitError::panicked())? {
+                        self.changes.on_controller_answered(answer, Clocks::read().boot);
                     }
                     return Ok(Event::Tick);
                 }
@@ -209,6 +206,10 @@ impl Driver {
     }
 
     fn on_finished(&mut self, finished: Finished) -> Event {
+        if let Some(token) = finished.accepted_token {
+            self.machine.token_accepted(token, Clocks::read().boot);
+        }
+
         if finished.version_change == VersionChange::Older {
             self.warnings.on_rollback(self.last_step);
         }
@@ -371,7 +372,9 @@ impl Driver {
         match action {
             SecretAction::Read(source, token, limit) => {
                 self.repeats.on_read_started(source, now.boot);
-                secrets.read(source, self.request(token, limit), self.changes.holds_back(now.boot));
+                let expires = self.machine.secrets().expires(source);
+                let read = Read { source, token, expires, holds_back: self.changes.holds_back(now.boot) };
+                secrets.read(read, self.request(token, limit));
             }
             SecretAction::Renew(source, lease, token, limit) => {
                 secrets.renew(source, lease, self.request(token, limit));

@@ -12,7 +12,7 @@ use crate::support::fake_vault::{Answer, PREFLIGHT, REVOKE, denied, errors};
 use crate::support::harness::{End, Init, sandboxed_test};
 use crate::support::identity::variable;
 use crate::support::rig::{
-    ACCEPTED, DELETED, KV_FILE, OFTEN, RESTART_CONTAINERS, Rig, SEALED, USER, Variables, answer, credentials,
+    ACCEPTED, DELETED, KV_FILE, OFTEN, RESTART, RESTART_CONTAINERS, Rig, SEALED, USER, Variables, answer, credentials,
 };
 use crate::support::secrets::CREDS;
 
@@ -252,4 +252,18 @@ sandboxed_test!(keep_does_not_restart_into_a_reference, async {
     let mut keep = rig.keep(files, &env);
     keep.wait_for_log("the containers do not restart").await;
     assert_eq!(keep.stop().await.code, Some(0));
+});
+
+sandboxed_test!(pod_with_rolling_restarts_restarts_in_place_only_when_it_is_told, async {
+    let env = [KV_FILE, OFTEN, RESTART];
+    let rig = Rig::new().await;
+    let keep = rig.start(&env).await;
+    rig.set(1);
+
+    // The second report shows that the sidecar still runs.
+    assert!(rig.controller.report(ACCEPTED).await.contains("outdated"));
+    rig.controller.report(&format!("{ACCEPTED}\r\nkubernetes-vault-restart-in-place: now")).await;
+
+    restart(&rig, exit_for_restart(keep).await, &env).await;
+    assert_eq!((rig.volumes.file("a").as_str(), rig.reads(LOGIN)), ("CANARY-1", 1));
 });

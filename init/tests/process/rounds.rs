@@ -7,8 +7,10 @@ use rustix::fd::OwnedFd;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 
 use crate::objects::Objects;
+use crate::support::fake_vault::{Answer, LOOKUP, PREFLIGHT};
 use crate::support::harness::sandboxed_test;
-use crate::support::rig::{OFTEN, RESTART, Rig};
+use crate::support::rig::{OFTEN, RESTART, Rig, USER, answer};
+use crate::support::secrets::{CREDS, kv};
 
 const PATHS: usize = 20;
 const ROUNDS: usize = 3;
@@ -116,4 +118,78 @@ sandboxed_test!(damaged_files_are_repaired, async {
         keep.wait_for_log("Updated the files").await;
         assert_eq!(std::fs::read_to_string(&path).ok(), original, "{}", path.display());
     }
+});
+
+/// Each secret `kv/number-N` has the rig's number as its value. Each `kv/large-N` has that many bytes.
+fn with_many_secrets(path: &str, n: usize, value: usize) -> Answer {
+    match path.split_once('-') {
+        Some(("kv/data/number", _)) => kv(&value.to_string()),
+        Some(("kv/data/large", _)) => {
+            Answer::Json(200, format!(r#"{{"data":{{"data":{{"k":"a","unused":"{}"}}}}}}"#, "a".repeat(value)))
+        }
+        _ => answer(path, n, value),
+    }
+}
+
+sandboxed_test!(secrets_that_change_together_share_their_writes, async {
+    const SECRETS: usize = 250;
+    let lines: String = (0..SECRETS).map(|number| format!("a{number}=kv/number-{number}#k\n")).collect();
+    let env = [("SECRET_FILES", lines.as_str())];
+    let rig = Rig::with(with_many_secrets).await;
+    let credentials = rig.init(tempfile::tempdir().unwrap(), &env).await;
+    let watches = [&rig.volumes.path(""), credentials.path()]
+        .map(|directory| Watch::new(directory, WatchFlags::MOVED_FROM | WatchFlags::MOVED_TO));
+
+    rig.set(1);
+    std::fs::write(Path::new(&rig.pod.token_path).with_file_name("refresh"), "now").unwrap();
+    let mut keep = rig.keep(credentials, &env);
+    for _ in 0..SECRETS {
+        keep.wait_for_log("Updated the files of").await;
+    }
+    keep.kill().await;
+
+    let [files, state] = watches;
+    let counts = [files.count("..data"), state.count(".keep-secrets")];
+    assert!(counts.iter().all(|count| *count <= SECRETS / 5), "{counts:?}");
+    assert!((0..SECRETS).all(|number| rig.volumes.file(&format!("a{number}")) == "1"));
+});
+
+sandboxed_test!(responses_have_the_same_limit_as_in_a_new_pod, async {
+    let lines: String = (0..12).map(|number| format!("a{number}=kv/large-{number}#k\n")).collect();
+    let rig = Rig::with(with_many_secrets).await;
+    let mut keep = rig.start(&[("SECRET_FILES", lines.as_str()), OFTEN]).await;
+
+    rig.set(1_000_000);
+    keep.wait_for_log("the secrets have more than 8 MiB in all").await;
+});
+
+sandboxed_test!(read_counts_as_the_check_of_the_token, async {
+    for (line, needs_lookups) in [("a=kv/a#k", false), ("a=db/public#k", true)] {
+        let rig = Rig::with(|path, n, value| match path {
+            "db/public" => Answer::Json(200, r#"{"data":{"k":"a"}}"#.to_owned()),
+            _ => answer(path, n, value),
+        })
+        .await;
+        let keep = rig.start(&[("SECRET_FILES", line), OFTEN, ("TOKEN_CHECK_INTERVAL", "3s")]).await;
+
+        rig.vault.wait_until(|| rig.reads("kv/data/a") + rig.reads("db/public") > 12).await;
+        keep.kill().await;
+
+        // The first check may come before the first read, and a busy machine may delay a read.
+        let checks = rig.reads(LOOKUP) + rig.reads(PREFLIGHT);
+        assert_eq!(checks > 2, needs_lookups, "{checks} checks for {line}");
+    }
+});
+
+sandboxed_test!(hanging_reads_take_four_connections_and_delay_no_credentials, async {
+    let rig = Rig::with(|path, n, value| match path {
+        _ if path.starts_with("old/a") && n > 0 => Answer::Hang,
+        _ => answer(path, n, value),
+    })
+    .await;
+    let _keep = rig.start(&[("SECRET_FILES", lines().as_str()), USER, OFTEN]).await;
+
+    rig.vault.wait_until(|| rig.reads(CREDS) > 2).await;
+    let reads: usize = (0..PATHS).map(|number| rig.reads(&format!("old/a{number}"))).sum();
+    assert_eq!(reads, PATHS + 4);
 });

@@ -46,7 +46,7 @@ pub(super) async fn refused(bed: &Testbed) -> Result<()> {
             ensure!(is_noted == (*words != PASSED), "lint disagrees about {object}");
         }
 
-        for (mount, words) in [("teams", PASSED), ("other", "credentials with a lease")] {
+        for (mount, words) in [("teams", PASSED), ("other", "expire or rotate")] {
             let reader = pod(&[], with_env(&[("A", &format!("vault:{mount}/shop/creds/db#k"))]));
             let result = create(bed, &release.namespace, &workload("Deployment", &reader)).await?;
             ensure!(result.contains(words), "{mount}: {result}");

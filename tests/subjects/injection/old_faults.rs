@@ -92,8 +92,12 @@ pub(super) fn faults() -> Vec<(Value, &'static str)> {
         (other_login, "that login is off"),
         (misplaced, "outside of its pod template"),
         (labelled(&[("on-change", "restart")], REFERENCE), "restarts are off"),
-        (labelled(&[], LEASED), "with a lease"),
-        (labelled(&[("secret-files", "db=database/creds/web format=json")], "a"), "with a lease"),
+        (labelled(&[], LEASED), "expire or rotate"),
+        (labelled(&[("secret-files", "db=database/creds/web format=json")], "a"), "expire or rotate"),
+        (labelled(&[("keep", "true")], LEASED), "expire or rotate"),
+        (labelled(&[("keep", "true"), ("secret-env", "B=database/creds/web#password")], "a"), "expire or rotate"),
+        (labelled(&[], "vault:database/static-creds/web#password"), "expire or rotate"),
+        (labelled(&[("secret-files", "tls/=pki/issue/web?common_name=a format=tls")], "a"), "expire or rotate"),
     ];
     all.iter_mut().for_each(|(deployment, _)| deployment["spec"]["replicas"] = json!(0));
     all
@@ -101,6 +105,10 @@ pub(super) fn faults() -> Vec<(Value, &'static str)> {
 
 fn without_a_fault() -> Vec<Value> {
     let labelled = |kind, options, value| workload(kind, &pod(options, with_env(&[("A", value)])));
+
+    let mut with_migration = labelled("Deployment", &[("secret-env", "migrate/B=database/creds/web#username")], "a");
+    with_migration["spec"]["template"]["spec"]["initContainers"] =
+        json!([{"name": "migrate", "image": "a", "env": [{"name": "A", "value": LEASED}]}]);
 
     // As `commonAnnotations` of a chart give it.
     let marked = |mut object: Value| {
@@ -113,9 +121,10 @@ fn without_a_fault() -> Vec<Value> {
         marked(workload("Deployment", &plain(&[("references", "allowed")], "a"))),
         labelled("CronJob", &[], LEASED),
         labelled("Deployment", &[("keep", "false")], LEASED),
-        labelled("Deployment", &[("keep", "true")], LEASED),
+        labelled("Deployment", &[("keep", "true"), ("may-expire", "true")], LEASED),
+        labelled("Deployment", &[("keep", "true"), ("secret-files", "db=database/creds/web format=json")], "a"),
+        with_migration,
         labelled("Deployment", &[("secret-files", "# db=database/creds/web\na=secret/a#k")], "a"),
-        labelled("Deployment", &[], "vault:database/static-creds/web#password"),
         labelled("Deployment", &[], "vault:secret/shop/creds/db#password"),
     ]
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod cache;
 pub(crate) mod containers;
+mod crowd;
 pub(crate) mod database;
 mod guard;
 mod one_change;
@@ -28,6 +29,8 @@ testbed::cases! {
     #[slow] Cluster: rotation_makes_pods_unready_while_it_is_off = readiness::follows_restarts,
     #[slow] Cluster: rotation_limits_a_secret_that_keeps_changing = workloads::keeps_changing,
     #[slow] Cluster: rotation_restarts_containers_in_place = containers::recover,
+    #[slow] #[alone] Cluster: rotation_restarts_many_once_while_the_leader_is_killed = crowd::restart_once,
+    #[slow] Cluster: rotation_recovers_from_a_wrong_value = crowd::recover,
     #[slow] Cluster: pods_with_doubtful_values_get_events = warnings::events,
     #[slow] ApiServer: rotation_model_has_the_real_rollouts = rollouts::are_as_in_the_model,
     ApiServer: rotation_may_change_only_the_timestamp = guard::holds,

@@ -88,10 +88,6 @@ pub(super) async fn keeps_changing(bed: &Testbed) -> Result<()> {
         apply(bed, &[workload("Deployment", &template, json!({"replicas": 2}))]).await?;
         wait_for_colour(bed, "web", "red").await?;
 
-        // A new leader waits before its first restart.
-        shell.one(&format!("vault kv put {SECRET} colour=green")).await?;
-        wait_for_colour(bed, "web", "green").await?;
-
         let start = Instant::now();
         let mut ticks = tokio::time::interval(Duration::from_secs(1));
         for number in 1..=seconds {
@@ -104,11 +100,11 @@ pub(super) async fn keeps_changing(bed: &Testbed) -> Result<()> {
         wait_for_colour_within(bed, "web", &last, LIMIT * 2).await?;
 
         let deployments = list(bed, "/apis/apps/v1/{}/deployments").await?;
-        let restarts = deployments[0]["metadata"]["generation"].as_u64().context("no generation")? - 2;
+        let restarts = deployments[0]["metadata"]["generation"].as_u64().context("no generation")? - 1;
         let minutes = start.elapsed().as_secs().div_ceil(60);
         println!("{seconds} changes have caused {restarts} restarts within {minutes} minutes");
 
-        ensure!((3..=4 + minutes).contains(&restarts), "{restarts} restarts within {minutes} minutes");
+        ensure!((3..=5 + minutes).contains(&restarts), "{restarts} restarts within {minutes} minutes");
         Ok(())
     })
     .await

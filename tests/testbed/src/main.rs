@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, Parser, Subcommand};
-use testbed::{Builder, Image, Testbed, VaultOptions};
+use testbed::{Builder, ControlPlaneOptions, Image, Testbed, VaultOptions};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The images of `deploy/`: the variable that names the program, the image, and the program's path in it.
@@ -74,6 +74,9 @@ struct ClusterArgs {
     /// Serve Vault over TLS.
     #[arg(long)]
     vault_tls: bool,
+    /// Record each request to the API server in audit.log, beside the kubeconfig.
+    #[arg(long)]
+    audit: bool,
     /// The number of nodes.
     #[arg(long, default_value_t = 1)]
     nodes: u8,
@@ -124,7 +127,8 @@ fn run(command: Command) -> Result<ExitCode> {
 impl ClusterArgs {
     fn builder(&self) -> Result<Builder> {
         let vault = VaultOptions { tls: self.vault_tls, ..VaultOptions::default() };
-        let mut builder = Testbed::builder().nodes(self.nodes).vault(vault);
+        let control_plane = ControlPlaneOptions { audit: self.audit, ..ControlPlaneOptions::default() };
+        let mut builder = Testbed::builder().nodes(self.nodes).vault(vault).control_plane(control_plane);
         for image in &self.images {
             let (name, path) = image.split_once('=').with_context(|| format!("--image {image}: not NAME=PATH"))?;
             // Keeps symbolic links: a multi-call binary needs the name by which it is called.

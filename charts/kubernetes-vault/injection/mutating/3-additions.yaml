@@ -284,6 +284,10 @@
       variables.onChange == 'restart' && ('rollouts-pod-template-hash' in object.metadata.labels ||
         object.metadata.?ownerReferences.orValue([]).exists(owner,
           owner.?apiVersion.orValue('') == 'apps/v1' && owner.?kind.orValue('') == 'StatefulSet'))
+  - name: mayRestartInPlace
+    expression: |-
+      variables.onChange == 'restart-containers' ||
+        variables.onChange == 'restart' && variables.inPlace && object.spec.?restartPolicy.orValue('Always') == 'Always'
   - name: initContainers
     expression: |-
       (
@@ -302,7 +306,7 @@
           ?'lifecycle': variables.onChange != 'restart-containers' ? optional.none() : optional.of(dyn({
             'preStop': {'exec': {'command': ['/kubernetes-vault-init', 'ready', '--terminating']}}
           })),
-          ?'restartPolicyRules': variables.onChange != 'restart-containers' ? optional.none() : optional.of(dyn([
+          ?'restartPolicyRules': !variables.mayRestartInPlace ? optional.none() : optional.of(dyn([
             {'action': dyn('RestartAllContainers'), 'exitCodes': dyn({'operator': dyn('In'), 'values': dyn([12])})}
           ]))
         }])

@@ -3,7 +3,7 @@
   - name: valueErrors
     expression: |-
       variables.options.transformList(name, value,
-        name in ['keep', 'discard-token', 'literal-env', 'readiness'] && !(value in ['true', 'false'])
+        name in ['keep', 'discard-token', 'literal-env', 'may-expire', 'readiness'] && !(value in ['true', 'false'])
           ? name + ' must be "true" or "false"'
         : name == 'credentials' && !(value in ['token', 'secret-id', 'wrapped-secret-id', 'none'])
           ? name + ' must be token, secret-id, wrapped-secret-id or none'

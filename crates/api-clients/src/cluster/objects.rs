@@ -3,6 +3,7 @@
 use http::StatusCode;
 use references::encode;
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
@@ -58,6 +59,20 @@ impl Cluster {
         self.visit_pages("/api/v1/namespaces?fieldSelector=", add)
             .await
             .map_err(|why| Error::List("namespaces", why))?;
+        Ok(all)
+    }
+
+    /// Returns the expression of this variable in each ValidatingAdmissionPolicy that has it.
+    pub async fn policy_variables(&self, name: &str) -> Result<Vec<String>, Error> {
+        let mut all = Vec::new();
+        let add = |policy: Value| {
+            let variables = policy["spec"]["variables"].as_array().into_iter().flatten();
+            all.extend(variables.filter(|one| one["name"] == name).map(|one| one["expression"].to_string()));
+            Ok(())
+        };
+
+        let path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies?fieldSelector=";
+        self.visit_pages(path, add).await.map_err(|why| Error::List("validatingadmissionpolicies", why))?;
         Ok(all)
     }
 

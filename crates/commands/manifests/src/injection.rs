@@ -24,6 +24,7 @@ pub(super) fn mutating(settings: &Settings) -> Value {
         ("image", double_quoted(&Image::Init.reference(&settings.images))),
         ("imagePullPolicy", double_quoted("IfNotPresent")),
         ("imagePullSecrets", "[]".to_owned()),
+        ("inPlace", false.to_string()),
         ("resources", RESOURCES.to_owned()),
         ("roleIdConfigMap", double_quoted("kubernetes-vault-role-ids")),
         ("securityContext", "{}".to_owned()),

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use util::causes::with_causes;
 use util::output::{EXIT_FAILURE, EXIT_OK, EXIT_UNKNOWN, print};
 use util::print::{pretty, printable};
-use verdicts::{Answers, Name, Rows, Selection, State, Times, Verdict, WrittenSecrets};
+use verdicts::{Answers, Name, Pod, Rows, Selection, State, Times, Verdict, WrittenSecrets};
 
 use self::pods::Pods;
 use crate::error::Error;
@@ -85,7 +85,7 @@ async fn report(flags: &Flags, namespace: Option<&str>) -> Result<Report, Error>
 
     let mut refreshed = None;
     if flags.refresh {
-        refreshed = Some(refresh::ask_sidecars(&cluster, flags, &command.selection).await?);
+        refreshed = Some(refresh::ask_sidecars(&command, &cluster).await?);
     }
 
     let mut report = match flags.wait {
@@ -169,6 +169,15 @@ impl Command<'_> {
             report
                 .notes
                 .push(format!("Not checked: pods that get only a token, and read Vault themselves ({with_token})."));
+        }
+        // Such a pod may have read any value, unless it has started after the change.
+        let may_have_old_value = |pod: &Pod| pod.has_only_token && pod.has_node() && !pod.has_started_after(times);
+        if self.flags.prove && pods.iter().any(may_have_old_value) {
+            report.proven = false;
+            report.notes.push(
+                "For a proof, restart them and state the time of the change with --changed-at, or leave them out with -l."
+                    .to_owned(),
+            );
         }
         Ok(report)
     }

@@ -93,7 +93,7 @@ impl Report {
 
         let mut text = wrap(
             "",
-            "Not checked: these workloads lack the label, and read a Secret or ConfigMap. A reference in it would stay text.",
+            "These workloads lack the label, so they get no value from Vault. A reference in their Secrets or ConfigMaps would stay text.",
         );
         text.extend(names.map(|line| printable(&line) + "\n"));
         Some(text + &format!("To check them, run: kubernetes-vault lint --cluster {scope}\n"))

@@ -7,14 +7,16 @@ use references::Source;
 use references::line::REFERENCES_MAX;
 use references::summary::Summary;
 use tokio::time::Instant;
-use verdicts::{Answers, Pod, Selection, Status, Times};
+use verdicts::{Answers, Pod, Selection, State, Status, Times};
 
 use super::patches::Attempt;
 
 /// A sidecar repeats its summary this often too.
 const LOG_INTERVAL: Duration = Duration::from_secs(300);
-/// A change of the pod or of its secret makes the log due, but not more often than this.
+/// A change of the pod or of its secret makes the log due after this time, in which the sidecar acts on it.
 const LOG_PAUSE_MIN: Duration = Duration::from_secs(2);
+/// Many rollouts replace an outdated pod within this time, and its log is then of no use.
+const LOG_PAUSE_OF_ROLLOUT: Duration = Duration::from_secs(30);
 
 /// The summary of a sidecar with the most references has about 50 kB.
 const SUMMARY_BYTES_MAX: usize = 256 << 10;
@@ -28,11 +30,12 @@ pub(super) struct Entry {
     /// It is `None` if `secrets` has no row for the pod.
     pub(super) status: Option<Status>,
     pub(super) attempt: Option<Attempt>,
-    wanted_refresh: Option<String>,
+    /// The value, and since when the pod needs one.
+    wanted_refresh: Option<(String, Instant)>,
     /// The sidecar's container, while its log has the evidence.
     pub(super) log_container: Option<String>,
     log: Option<LogRead>,
-    /// A log from before this time may not show what the sidecar has.
+    /// A log from before this time may not show what the sidecar has. It is that of the first change since the last read.
     changed_at: Instant,
     /// While the sidecar is expected to act, its log is read again after this pause, which doubles.
     log_pause: Duration,
@@ -92,8 +95,16 @@ impl Entry {
         entry.status = earlier.status;
         entry.attempt = earlier.attempt;
         entry.sources = earlier.sources;
+        entry.wanted_refresh = earlier.wanted_refresh;
         if let Some(log) = earlier.log {
             entry.set_log(log);
+            entry.changed_at = earlier.changed_at;
+            entry.log_pause = earlier.log_pause;
+        }
+
+        // Most updates of a pod, such as those of its start and of its deletion, change nothing in its summary.
+        if entry.log.is_none() || earlier.pod.disturbances != entry.pod.disturbances {
+            entry.note_change(now);
         }
         entry
     }
@@ -124,14 +135,24 @@ impl Entry {
     pub(super) fn is_log_due(&self, now: Instant) -> bool {
         let Some(log) = &self.log else { return self.log_container.is_some() };
 
-        let pause = if log.started_at < self.changed_at {
-            LOG_PAUSE_MIN
+        let is_outdated = self.status.as_ref().is_some_and(|status| status.state == State::Outdated);
+        let least = if is_outdated && self.pod.rolling.is_some() { LOG_PAUSE_OF_ROLLOUT } else { LOG_PAUSE_MIN };
+
+        let due_at = if log.started_at < self.changed_at {
+            self.changed_at + least
         } else if self.awaits_sidecar {
-            self.log_pause
+            log.started_at + self.log_pause.max(least)
         } else {
-            LOG_INTERVAL
+            log.started_at + LOG_INTERVAL
         };
-        log.started_at + pause <= now
+        due_at <= now
+    }
+
+    fn note_change(&mut self, now: Instant) {
+        if self.log.as_ref().is_none_or(|log| self.changed_at <= log.started_at) {
+            self.changed_at = now;
+        }
+        self.log_pause = LOG_PAUSE_MIN;
     }
 
     /// Returns when the watcher has last learnt of the pod's versions.
@@ -168,15 +189,15 @@ impl Entry {
         let times = Times { now_seconds: self.judged_seconds, changed_seconds: None };
 
         self.status = self.pod.status(selection, answers, times, self.status.as_ref());
-        self.wanted_refresh = self.pod.wanted_refresh(selection, answers);
+        let since = self.wanted_refresh.as_ref().map_or(now, |(_, since)| *since);
+        self.wanted_refresh = self.pod.wanted_refresh(selection, answers).map(|value| (value, since));
 
         let has_fault = self.status.as_ref().is_some_and(|status| status.shows_fault);
         self.awaits_sidecar = self.status.is_some() && (has_fault || self.pod.awaits_summary());
 
         // The sidecar may have seen the change before the watcher.
         if self.has_new_answer && (has_fault || self.wanted_refresh.is_some()) {
-            self.changed_at = now;
-            self.log_pause = LOG_PAUSE_MIN;
+            self.note_change(now);
         }
 
         self.has_new_facts = false;
@@ -184,15 +205,14 @@ impl Entry {
         has_fault
     }
 
-    pub(super) fn needs_log_for_refresh(&self) -> bool {
-        self.wanted_refresh.is_some() && self.seen_at() < self.changed_at
-    }
+    /// Returns the value to set, and how long the pod has needed one.
+    ///
+    /// The sidecar may have seen the change by itself. But its log would cost as much as a needless patch, and take time.
+    pub(super) fn due_refresh(&self, now: Instant) -> Option<(&str, Duration)> {
+        let (value, since) = self.wanted_refresh.as_ref()?;
+        let is_judged = !self.has_new_facts && !self.has_new_answer;
 
-    /// Returns the value to set, once a log from after the change shows that the sidecar needs it.
-    pub(super) fn due_refresh(&self, now: Instant) -> Option<&str> {
-        let value = self.wanted_refresh.as_deref()?;
-        let is_certain = !self.has_new_facts && !self.has_new_answer && !self.needs_log_for_refresh();
-
-        (is_certain && self.attempt.as_ref().is_none_or(|last| last.allows(value, now))).then_some(value)
+        (is_judged && self.attempt.as_ref().is_none_or(|last| last.allows(value, now)))
+            .then(|| (&**value, now - *since))
     }
 }

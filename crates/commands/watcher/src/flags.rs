@@ -9,6 +9,8 @@ use api_clients::kubeconfig::KubeconfigFlags;
 use config::ListenAddr;
 use domain::pod_name::parse_namespace;
 
+use super::vault_schedule::RefreshInterval;
+
 pub const AFTER_HELP: &str = "\
 It finds the cluster and Vault as the command secrets does, and reads no value.
 The Helm chart installs it with watcher.enabled: see docs/watcher.md.
@@ -44,9 +46,10 @@ pub struct Flags {
     /// Refresh only the pods with these labels, such as tier!=database.
     #[arg(long, value_name = "SELECTOR", requires = "refresh")]
     pub(super) refresh_selector: Option<String>,
-    /// Ask Vault this often for each path that a refresh would update. Each request is two lines in its audit log.
-    #[arg(long, value_name = "SECONDS", default_value = "5", requires = "refresh", value_parser = clap::value_parser!(u64).range(1..=60))]
-    refresh_interval_seconds: u64,
+    /// Ask Vault this often for each path that a refresh would update. Each request is two lines in its audit log. With
+    /// auto, a path is asked for more often the more pods share it.
+    #[arg(long, value_name = "SECONDS", default_value = "5", requires = "refresh", value_parser = refresh_interval)]
+    refresh_interval_seconds: RefreshInterval,
     /// Log in to Vault with a service account token, as this role [default: use VAULT_TOKEN].
     #[arg(long, value_name = "NAME")]
     pub(super) vault_role: Option<String>,
@@ -67,10 +70,18 @@ fn listen_address(text: &str) -> Result<ListenAddr, &'static str> {
     text.parse().map_err(|()| "write :PORT, IPv4:PORT or [IPv6]:PORT")
 }
 
+fn refresh_interval(text: &str) -> Result<RefreshInterval, &'static str> {
+    match text.parse() {
+        Ok(seconds @ 1..=60) => Ok(RefreshInterval::Fixed(Duration::from_secs(seconds))),
+        _ if text == "auto" => Ok(RefreshInterval::Auto),
+        _ => Err("write a number from 1 to 60, or auto"),
+    }
+}
+
 impl Flags {
     /// Returns `None` without `--refresh`.
-    pub(super) fn refresh_interval(&self) -> Option<Duration> {
-        self.refresh.then(|| Duration::from_secs(self.refresh_interval_seconds))
+    pub(super) fn refresh_interval(&self) -> Option<RefreshInterval> {
+        self.refresh.then_some(self.refresh_interval_seconds)
     }
 
     /// Returns at least one. `None` stands for all namespaces.

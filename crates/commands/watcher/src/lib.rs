@@ -7,7 +7,7 @@
 //! | `flags.rs` | the command line |
 //! | `pods.rs`, `logs.rs`, `vault.rs` | the loops that bring facts |
 //! | `refresh.rs` | the loop that patches pods |
-//! | `selector.rs` | which pods that loop may patch |
+//! | `selector.rs`, `rollouts.rs` | which pods that loop may patch, and which of a workload come first |
 //! | `wakeup.rs` | when a loop makes its next pass |
 //! | `cluster_ca.rs` | the loop that follows a new CA of the cluster |
 //! | `state.rs`, `entry.rs` | what is known of all pods and of one, and what is due for it |
@@ -25,6 +25,7 @@ mod metrics;
 mod patches;
 mod pods;
 mod refresh;
+mod rollouts;
 mod selector;
 mod serve;
 mod snapshot;

@@ -8,9 +8,10 @@ use api_clients::clock::now_seconds;
 use api_clients::cluster::{Cluster, LOGS_PER_NODE, Log, NODES_AT_ONCE, Node, PodReference};
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use util::log_limit::LogLimit;
 
+use super::TICK;
 use super::entry::LogRead;
 use super::state::State;
 
@@ -30,8 +31,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let mut waiting = Vec::new();
 
     // It outlives a pass, so that reads which keep ending do not delay the next one.
-    let wakeup = state.borrow().log_wakeup.clone();
-    let mut pause = pin!(wakeup.pause());
+    let mut pause = pin!(sleep(TICK));
 
     loop {
         tokio::select! {
@@ -39,7 +39,7 @@ pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
                 busy_nodes.remove(&node);
             }
             () = &mut pause, if waiting.is_empty() => {
-                pause.set(wakeup.pause());
+                pause.set(sleep(TICK));
                 waiting = Vec::from_iter(state.borrow().due_logs(Instant::now(), &busy_nodes));
             }
         }

@@ -21,7 +21,7 @@ pub enum Outcome {
 
 /// The last try for one pod.
 pub(super) struct Attempt {
-    value: String,
+    pub(super) value: String,
     outcome: Outcome,
     pause: Duration,
     at: Instant,

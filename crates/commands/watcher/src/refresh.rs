@@ -12,6 +12,7 @@ use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 use util::log_limit::LogLimit;
+use util::recent::Recent;
 
 use super::patches::Outcome;
 use super::state::State;
@@ -26,12 +27,14 @@ struct Refresher<'a> {
     cluster: &'a Cluster,
     state: &'a RefCell<State>,
     rate_limit: RateLimit,
+    /// The namespaces in which the policy has refused a dry run.
+    guarded: Recent<String, ()>,
     warnings: LogLimit<String>,
 }
 
 pub(super) async fn follow(cluster: &Cluster, state: &RefCell<State>) -> ! {
     let rate_limit = RateLimit::per_second(PATCHES_PER_SECOND);
-    let refresher = Refresher { cluster, state, rate_limit, warnings: LogLimit::default() };
+    let refresher = Refresher { cluster, state, rate_limit, guarded: Recent::default(), warnings: LogLimit::default() };
 
     let wakeup = state.borrow().refresh_wakeup.clone();
     let mut turns = FuturesUnordered::new();
@@ -93,7 +96,7 @@ impl Refresher<'_> {
         }
 
         self.rate_limit.wait().await;
-        self.cluster.check_policy(pod).await?;
+        self.guarded.get_or(pod.namespace.clone(), self.cluster.check_policy(pod)).await?;
         self.cluster.set_refresh(pod, value).await?;
         Ok(Outcome::Patched)
     }

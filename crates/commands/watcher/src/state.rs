@@ -10,7 +10,8 @@ use verdicts::{Answer, Answers, Pod, Selection};
 
 use super::entry::{Entry, LogRead};
 use super::patches::{Attempt, Outcome};
-use super::vault_schedule::VaultSchedule;
+use super::rollouts;
+use super::vault_schedule::{RefreshInterval, VaultSchedule};
 use super::wakeup::Wakeup;
 
 /// A quiet watch and the check of the token each give a sign every 30 s.
@@ -33,7 +34,6 @@ pub(super) struct State {
     pub(super) vault_schedule: VaultSchedule,
     pub(super) refreshes: BTreeMap<Outcome, u64>,
     pub(super) judge_wakeup: Wakeup,
-    pub(super) log_wakeup: Wakeup,
     pub(super) refresh_wakeup: Wakeup,
     answers: Answers,
     selection: Selection,
@@ -90,7 +90,7 @@ impl State {
     pub(super) fn new(
         scopes: impl Iterator<Item = Option<String>>,
         answers: Answers,
-        refresh_interval: Option<Duration>,
+        refresh_interval: Option<RefreshInterval>,
     ) -> Self {
         Self {
             namespaces: BTreeMap::new(),
@@ -99,7 +99,6 @@ impl State {
             vault_schedule: VaultSchedule::new(refresh_interval),
             refreshes: BTreeMap::new(),
             judge_wakeup: Wakeup::default(),
-            log_wakeup: Wakeup::default(),
             refresh_wakeup: Wakeup::default(),
             selection: Selection::new(None, &answers.namespace, false),
             answers,
@@ -201,10 +200,6 @@ impl State {
             log.line = Err(format!("the summaries of this namespace have more than {mib} MiB"));
         }
 
-        if entry.needs_log_for_refresh() {
-            self.judge_wakeup.wake();
-        }
-
         let problem = log.line.as_ref().err().cloned();
         entry.set_log(log);
         namespace.summary_bytes += entry.log_bytes();
@@ -256,9 +251,7 @@ impl State {
                 }
             }
 
-            if entry.needs_log_for_refresh() {
-                self.log_wakeup.wake();
-            } else if entry.due_refresh(now).is_some() {
+            if entry.due_refresh(now).is_some() {
                 self.refresh_wakeup.wake();
             }
         }
@@ -270,8 +263,13 @@ impl State {
         if std::mem::take(&mut self.has_new_sources) {
             let mut all = Vec::new();
             for (name, namespace) in &self.namespaces {
-                let sources = namespace.pods.values().flat_map(|entry| &entry.sources);
-                all.extend(sources.map(|(source, is_refreshed)| (name.as_str(), source, *is_refreshed)));
+                for Entry { sources, .. } in namespace.pods.values() {
+                    let refreshed = sources.values().filter(|is_refreshed| **is_refreshed).count();
+                    let share = |is_refreshed| if is_refreshed { 1.0 / refreshed as f64 } else { 0.0 };
+                    all.extend(
+                        sources.iter().map(|(source, is_refreshed)| (name.as_str(), source, share(*is_refreshed))),
+                    );
+                }
             }
             self.vault_schedule.set(all.into_iter(), now);
         }
@@ -295,8 +293,7 @@ impl State {
                 continue;
             }
 
-            let wanted = namespace.pods.values().filter_map(|entry| Some((entry, entry.due_refresh(now)?)));
-            for (entry, value) in wanted.take(PATCHES_PER_TURN) {
+            for (entry, value) in rollouts::due_refreshes(&namespace.pods, now).into_iter().take(PATCHES_PER_TURN) {
                 due.entry(name.clone()).or_default().push((PodReference::of(&entry.pod), value.to_owned()));
             }
         }

@@ -1,5 +1,7 @@
 //! Runs the state against a model of pods and Vault, second by second.
 
+mod refreshes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -12,10 +14,11 @@ use super::PodState::{self, Current, Expired, Outdated, Unknown, Unproven};
 use super::entry::LogRead;
 use super::selector::Selector;
 use super::state::State;
+use super::vault_schedule::RefreshInterval;
 use super::{Outcome, Snapshot};
 
 const REFRESH: &str = "pod.boostport.com/vault-refresh";
-const INTERVAL: Duration = Duration::from_secs(5);
+const INTERVAL: RefreshInterval = RefreshInterval::Fixed(Duration::from_secs(5));
 const REQUESTS_PER_SECOND: usize = 20;
 
 struct World {
@@ -91,6 +94,25 @@ impl World {
         self.list();
     }
 
+    /// A pod of the StatefulSet `web`, with `vault-on-change: restart`. It has the version of this moment.
+    fn add_replica(&mut self, name: &str, restarted_at: &str, is_ready: bool) {
+        self.add(name, true, &[kv("kv/a", self.version)]);
+
+        let object = &mut self.pods.get_mut(name).unwrap().0;
+        object["metadata"] = json!({
+            "namespace": "shop", "name": name, "uid": name, "creationTimestamp": format!("{:05}", self.second),
+            "ownerReferences": [{"kind": "StatefulSet", "name": "web", "controller": true}],
+            "annotations": {"pod.boostport.com/vault-on-change": "restart", "kubectl.kubernetes.io/restartedAt": restarted_at},
+        });
+        object["spec"]["containers"] = json!([{"name": "app"}]);
+        object["status"]["containerStatuses"] = json!([{"name": "app", "ready": is_ready}]);
+        self.list();
+    }
+
+    fn patched(&self) -> Vec<&str> {
+        self.patches.iter().map(|(_, pod)| pod.as_str()).collect()
+    }
+
     fn list(&mut self) {
         let objects = self.pods.values().map(|(object, _)| serde_json::from_value(object.clone()).unwrap());
         let pods = objects
@@ -158,7 +180,7 @@ impl World {
 
             if self.outcome == Outcome::Patched && !self.undoes_patches {
                 let metadata = &mut self.pods.get_mut(&pod.name).unwrap().0["metadata"];
-                metadata["annotations"] = json!({REFRESH: value});
+                metadata["annotations"][REFRESH] = json!(value);
                 metadata["resourceVersion"] = json!(self.second.to_string());
                 self.list();
             }
@@ -208,7 +230,7 @@ fn one_change_causes_one_patch() {
     world.version = 2;
     world.set_log("ahead", &[kv("kv/a", 2)]);
     world.run(6);
-    assert_eq!(world.patches.iter().map(|(_, pod)| pod).collect::<Vec<_>>(), ["behind", "stuck"]);
+    assert_eq!(world.patches.iter().map(|(_, pod)| pod).collect::<Vec<_>>(), ["ahead", "behind", "stuck"]);
 
     world.set_log("behind", &[kv("kv/a", 2)]);
     world.run(10);
@@ -216,12 +238,12 @@ fn one_change_causes_one_patch() {
 
     world.restart_watcher();
     world.run(1_800);
-    assert_eq!(world.patches.len(), 2);
+    assert_eq!(world.patches.len(), 3);
     assert!(count(&world.reads, world.second - 900, "stuck") <= 3);
 
     world.version = 3;
     world.run(8);
-    assert_eq!(world.patches.len(), 5);
+    assert_eq!(world.patches.len(), 6);
 }
 
 #[test]
@@ -368,7 +390,8 @@ fn excluded_pod_costs_no_more_than_without_refreshes() {
 
 #[test]
 fn refresh_interval_is_a_setting() {
-    let state = State::new([None].into_iter(), Answers::default(), Some(Duration::from_secs(20)));
+    let state =
+        State::new([None].into_iter(), Answers::default(), Some(RefreshInterval::Fixed(Duration::from_secs(20))));
     let mut world = World { state, ..World::new(true) };
     world.add("web", true, &[kv("kv/a", 1)]);
     world.run(699);

@@ -23,15 +23,29 @@ const ANSWER_AGE_MAX: Duration = Duration::from_secs(600);
 /// At the default rate, a round over this many paths takes four minutes. Further ones stay unknown.
 const PATHS_PER_NAMESPACE_MAX: usize = 5_000;
 
+/// A sidecar needs no lookup of its token in this time, because its reads prove as much. So Vault has room for one
+/// request of the watcher for each pod.
+const SAVED_LOOKUP_INTERVAL: Duration = Duration::from_secs(300);
+const AUTO_INTERVAL_MIN: Duration = Duration::from_secs(3);
+
+/// For the paths that a refresh would update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RefreshInterval {
+    Fixed(Duration),
+    /// The more pods share a path, the more often Vault is asked for it.
+    Auto,
+}
+
 pub(super) struct VaultSchedule {
-    /// For the paths that a refresh would update. It is `None` without refreshes.
-    refresh_interval: Option<Duration>,
-    /// Each source says whether a refresh would update it.
-    by_namespace: BTreeMap<String, BTreeMap<Source, bool>>,
+    /// It is `None` without refreshes.
+    refresh_interval: Option<RefreshInterval>,
+    by_namespace: BTreeMap<String, BTreeSet<Source>>,
     histories: BTreeMap<Source, History>,
 }
 
 struct History {
+    /// The pods that a refresh would update. One with several such paths counts for each only in part.
+    pods: f64,
     wanted_at: Instant,
     asked_at: Option<Instant>,
     /// It replaces the usual interval after the last answer.
@@ -43,17 +57,17 @@ struct History {
 }
 
 impl VaultSchedule {
-    pub(super) fn new(refresh_interval: Option<Duration>) -> Self {
+    pub(super) fn new(refresh_interval: Option<RefreshInterval>) -> Self {
         Self { refresh_interval, by_namespace: BTreeMap::new(), histories: BTreeMap::new() }
     }
 
-    /// Takes all sources of all pods, each with its namespace and whether a refresh would update it.
-    pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, bool)>, now: Instant) {
-        let mut wanted: BTreeMap<&str, BTreeMap<&Source, bool>> = BTreeMap::new();
-        for (namespace, source, is_refreshed) in all {
+    /// Takes all sources of all pods, each with its namespace and with what its pod adds to [`History::pods`].
+    pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, f64)>, now: Instant) {
+        let mut wanted: BTreeMap<&str, BTreeMap<&Source, f64>> = BTreeMap::new();
+        for (namespace, source, share) in all {
             let sources = wanted.entry(namespace).or_default();
             if sources.len() < PATHS_PER_NAMESPACE_MAX || sources.contains_key(source) {
-                *sources.entry(source).or_default() |= is_refreshed;
+                *sources.entry(source).or_default() += share;
             }
         }
 
@@ -62,11 +76,10 @@ impl VaultSchedule {
 
         for (namespace, sources) in wanted {
             let own = self.by_namespace.entry(namespace.to_owned()).or_default();
-            for (source, is_refreshed) in sources {
-                own.insert(source.clone(), is_refreshed);
-                self.histories
-                    .entry(source.clone())
-                    .or_insert_with(|| earlier.remove(source).unwrap_or(History::new(now)));
+            for (source, pods) in sources {
+                own.insert(source.clone());
+                let first = || History { pods: 0.0, ..earlier.remove(source).unwrap_or(History::new(now)) };
+                self.histories.entry(source.clone()).or_insert_with(first).pods += pods;
             }
         }
     }
@@ -86,13 +99,20 @@ impl VaultSchedule {
     }
 
     fn first_of_each_namespace(&self) -> impl Iterator<Item = (Instant, &Source)> {
-        let due_at = |source, is_refreshed: bool| {
-            self.histories[source].due_at(self.refresh_interval.filter(|_| is_refreshed).unwrap_or(LONG_INTERVAL))
+        let due_at = |source| {
+            let history = &self.histories[source];
+            history.due_at(match self.refresh_interval.filter(|_| history.pods > 0.0) {
+                None => LONG_INTERVAL,
+                Some(RefreshInterval::Fixed(interval)) => interval,
+                Some(RefreshInterval::Auto) => {
+                    SAVED_LOOKUP_INTERVAL.div_f64(history.pods).clamp(AUTO_INTERVAL_MIN, LONG_INTERVAL)
+                }
+            })
         };
 
-        self.by_namespace.values().filter_map(move |sources| {
-            sources.iter().map(|(source, is_refreshed)| (due_at(source, *is_refreshed), source)).min()
-        })
+        self.by_namespace
+            .values()
+            .filter_map(move |sources| sources.iter().map(|source| (due_at(source), source)).min())
     }
 
     /// Returns the sources whose answers still count.
@@ -111,7 +131,7 @@ impl VaultSchedule {
     ) {
         let Some(history) = self.histories.get_mut(source) else { return };
         let earlier_refusals = history.refusals;
-        *history = History { asked_at: Some(asked_at), ..History::new(history.wanted_at) };
+        *history = History { pods: history.pods, asked_at: Some(asked_at), ..History::new(history.wanted_at) };
 
         if let Some(retry_after) = retry_after {
             let step = earlier_refusals.min(REFUSAL_PAUSES.len() - 1);
@@ -135,14 +155,14 @@ impl VaultSchedule {
 
     pub(super) fn ask_all_again(&mut self, now: Instant) {
         for history in self.histories.values_mut().filter(|history| history.asked_at.is_some()) {
-            *history = History::new(now);
+            *history = History { pods: history.pods, ..History::new(now) };
         }
     }
 }
 
 impl History {
     fn new(wanted_at: Instant) -> Self {
-        Self { wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
+        Self { pods: 0.0, wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
     }
 
     fn due_at(&self, usual_interval: Duration) -> Instant {

@@ -143,6 +143,9 @@ pub const MAX_TERMINATION_MESSAGE_BYTES: usize = 512;
 /// The exit code of an init container that accepted a push, but could not deliver its secrets.
 pub const EXIT_SECRET_FAILED: i32 = 10;
 
+/// The exit code of an init container that has got no usable push in time.
+const EXIT_TIMEOUT: i32 = 3;
+
 impl Termination {
     /// Whether the init container accepted a push, and failed afterwards. Only then does a failure name an attempt.
     pub fn failed_after_push(&self) -> bool {
@@ -235,10 +238,18 @@ impl Pod {
 
     /// The termination message of our init container, if its last finished run has failed.
     pub fn failure_message(&self) -> Option<&str> {
-        let status = self.init_status()?;
-        let end = if let ContainerState::Terminated(end) = &status.state { end } else { status.last.as_ref()? };
+        self.last_run().filter(|end| end.exit_code != 0)?.message.as_deref()
+    }
 
-        end.message.as_deref().filter(|_| end.exit_code != 0)
+    /// The last finished run of our init container, if it has waited in vain. The pod then still waits, also in its back-off.
+    pub fn timed_out_run(&self) -> Option<&Termination> {
+        self.last_run().filter(|end| end.exit_code == EXIT_TIMEOUT)
+    }
+
+    fn last_run(&self) -> Option<&Termination> {
+        let status = self.init_status()?;
+
+        if let ContainerState::Terminated(end) = &status.state { Some(end) } else { status.last.as_ref() }
     }
 
     fn init_status(&self) -> Option<&ContainerStatus> {

@@ -88,6 +88,7 @@ struct CachedPod {
 }
 
 /// Decided when a pod is seen, so that counting ten thousand pods does not block the watch.
+#[derive(Clone, Copy)]
 enum DeliveryState {
     Idle,
     /// Its init container waits for a push, since this time if known.
@@ -97,20 +98,27 @@ enum DeliveryState {
 }
 
 impl DeliveryState {
-    fn of(pod: &Pod, rules: &Rules) -> Self {
+    fn of(pod: &Pod, rules: &Rules, earlier: Option<Self>) -> Self {
+        // An init container that gives up starts again, and its pod has waited all that time.
+        let waits_on = pod.timed_out_run().map(|end| match earlier {
+            Some(Self::Waiting(since)) => Self::Waiting(since.or(end.at)),
+            _ => Self::Waiting(end.at),
+        });
+
         match rules.decide(pod) {
             // A sidecar keeps running after its delivery, so its state does not show whether it waits.
             Decision::Deliver(_) if is_sidecar(pod) => Self::Idle,
-            Decision::Deliver(candidate) => Self::Waiting(candidate.running_since),
+            Decision::Deliver(candidate) => waits_on.unwrap_or(Self::Waiting(candidate.running_since)),
+            Decision::Wait => waits_on.unwrap_or(Self::Idle),
             Decision::Refuse(_) => Self::Refused,
-            Decision::Ignore | Decision::Wait => Self::Idle,
+            Decision::Ignore => Self::Idle,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WaitingCounts {
-    /// Pods whose annotated init container runs. Native sidecars are excluded, because they keep running.
+    /// Pods whose annotated init container runs, or has timed out. Native sidecars are excluded, because they keep running.
     pub waiting: u64,
     /// When the first of these started, by its node's clock.
     pub oldest: Option<Timestamp>,
@@ -288,7 +296,7 @@ impl PodCache {
     /// After a change of the rules.
     fn evaluate(&mut self, rules: &Rules) {
         for cached in self.pods.values_mut() {
-            cached.state = DeliveryState::of(&cached.pod, rules);
+            cached.state = DeliveryState::of(&cached.pod, rules, Some(cached.state));
         }
     }
 
@@ -314,6 +322,7 @@ impl PodCache {
 
     fn remember(&mut self, pod: &Arc<Pod>, max_pods: usize, rules: &Rules) {
         let uid = &pod.reference.uid;
+        let earlier = self.pods.get(uid).map(|cached| cached.state);
         self.forget(uid);
 
         let unannotated = pod.role_request.is_none();
@@ -332,7 +341,7 @@ impl PodCache {
                 pod: Arc::clone(pod),
                 since: Instant::now(),
                 list: self.list,
-                state: DeliveryState::of(pod, rules),
+                state: DeliveryState::of(pod, rules, earlier),
             },
         );
     }

@@ -17,6 +17,9 @@ const EXPIRY_PART: u32 = 4;
 /// The pause after an attempt that could not write a change. Each attempt reads all KV secrets.
 const RETRY_AFTER: Duration = Duration::from_secs(25);
 
+/// With this seed, the random wait is the shortest.
+pub(super) const NO_WAIT: u64 = 0;
+
 #[derive(Clone, Copy)]
 pub(super) struct Situation {
     pub(super) is_outdated: bool,

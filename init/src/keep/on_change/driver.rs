@@ -7,12 +7,14 @@ use tokio::task::JoinError;
 use wire::report::Failure;
 
 use super::application::Application;
+use super::container_restart::NO_WAIT;
 use super::hold::{FIRST_ANSWER_MAX, HOLD_MAX, Hold};
 use super::in_place::InPlace;
 use super::reload_sender::ReloadSender;
 use crate::clock::{Clocks, Time};
 use crate::config::OnChange;
 use crate::context::Context;
+use crate::controller::leader::Accepted;
 use crate::exit::ExitError;
 use crate::keep::decisions::Machine;
 use crate::keep::events::Event;
@@ -22,6 +24,9 @@ use crate::secrets::write_files::Volumes;
 
 /// While the pod waits for a rollout, a read comes before each repeated report. The new value may be deleted.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(25);
+
+/// This is enough to read all secrets again. Later, the pod may have become ready.
+const IN_PLACE_WITHIN: Duration = Duration::from_secs(10);
 
 pub(crate) struct ChangeDriver {
     context: Arc<Context>,
@@ -33,7 +38,8 @@ pub(crate) struct ChangeDriver {
 enum Mode {
     OnlyFiles,
     Reload(ReloadSender),
-    Rollout(Rollout),
+    /// The controller may ask a pod that is not ready to restart in place instead.
+    Rollout(Rollout, InPlace),
     InPlace(InPlace),
 }
 
@@ -43,6 +49,8 @@ struct Rollout {
     read_again_at: Option<Time>,
     /// A new pod needs all secrets. So the others are read first, and one that cannot be written blocks the restart.
     is_requested: bool,
+    /// Until then, the controller's word holds that the pod should restart in place.
+    in_place_until: Time,
 }
 
 impl Rollout {
@@ -70,7 +78,7 @@ impl ChangeDriver {
         let mode = match &context.config.on_change {
             None => Mode::OnlyFiles,
             Some(OnChange::Reload(url)) => Mode::Reload(ReloadSender::new(url.clone(), context.source_count(), seed)),
-            Some(OnChange::Restart) => Mode::Rollout(Rollout::default()),
+            Some(OnChange::Restart) => Mode::Rollout(Rollout::default(), InPlace::open(Arc::clone(&context), NO_WAIT)?),
             Some(OnChange::RestartContainers) => Mode::InPlace(InPlace::open(Arc::clone(&context), seed)?),
         };
         let hold = Hold::new(if matches!(mode, Mode::InPlace(_)) { HOLD_MAX } else { FIRST_ANSWER_MAX });
@@ -81,7 +89,7 @@ impl ChangeDriver {
     pub(crate) fn holds_back(&self, now: Time) -> bool {
         let waits_for_restart = match &self.mode {
             Mode::OnlyFiles | Mode::Reload(_) => false,
-            Mode::Rollout(_) => true,
+            Mode::Rollout(..) => true,
             Mode::InPlace(restart) => {
                 restart.schedule.attempt_since.is_none() && !restart.is_unsupported() && !restart.has_refused_edit
             }
@@ -89,8 +97,12 @@ impl ChangeDriver {
         waits_for_restart && self.hold.is_active(now)
     }
 
-    pub(crate) fn on_controller_answered(&mut self, is_rolling_out: bool, now: Time) {
-        self.hold.answered(is_rolling_out, now);
+    pub(crate) fn on_controller_answered(&mut self, answer: Accepted, now: Time) {
+        self.hold.answered(answer.is_restart_under_way, now);
+
+        if let Mode::Rollout(rollout, _) = &mut self.mode {
+            rollout.in_place_until = if answer.restarts_in_place { now + IN_PLACE_WITHIN } else { Time::ZERO };
+        }
     }
 
     /// Returns events for the machine, or the exit for a restart in place.
@@ -106,10 +118,14 @@ impl ChangeDriver {
                     );
                 }
             }
-            Mode::Rollout(rollout) => {
+            Mode::Rollout(rollout, restart) => {
                 let is_outdated = self.application.is_outdated();
                 self.hold.step(is_outdated, now.boot);
                 events.extend(rollout.step(is_outdated, usages.len() > 1, machine, now.boot).map(Event::ReadAgain));
+
+                restart.is_wanted = now.boot < rollout.in_place_until;
+                restart.step(&self.application, machine, volumes, None, now)?;
+                events.extend(restart.schedule.attempt_since.map(Event::ReadAgain));
             }
             Mode::InPlace(restart) => {
                 self.hold.step(self.application.has_urgent_change(), now.boot);
@@ -152,14 +168,16 @@ impl ChangeDriver {
     }
 
     pub(crate) fn needs_rollout(&self) -> bool {
-        matches!(&self.mode, Mode::Rollout(rollout) if rollout.is_requested) && self.application.is_outdated()
+        matches!(&self.mode, Mode::Rollout(rollout, _) if rollout.is_requested) && self.application.is_outdated()
     }
 
     pub(crate) fn wake_at(&self, last_step: Time) -> Option<Time> {
         let of_mode = match &self.mode {
             Mode::OnlyFiles => None,
             Mode::Reload(reload) => reload.schedule.wake_at(),
-            Mode::Rollout(rollout) => rollout.read_again_at,
+            Mode::Rollout(rollout, restart) => {
+                rollout.read_again_at.into_iter().chain(restart.schedule.wake_at(last_step)).min()
+            }
             Mode::InPlace(restart) => restart.schedule.wake_at(last_step),
         };
         of_mode.into_iter().chain(self.hold.end().filter(|end| last_step < *end)).min()

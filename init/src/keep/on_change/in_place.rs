@@ -30,6 +30,8 @@ pub(super) struct InPlace {
     /// The exits after which the kubelet has restarted only `keep`.
     misses: u32,
     is_terminating: bool,
+    /// With rolling restarts, only the controller asks for one in place.
+    pub(super) is_wanted: bool,
     /// After an edit of an object, a restarted container would read a reference as text.
     pub(super) has_refused_edit: bool,
 }
@@ -58,6 +60,7 @@ impl InPlace {
             schedule: ContainerRestart::new(not_before, seed),
             misses,
             is_terminating: false,
+            is_wanted: true,
             has_refused_edit: false,
         })
     }
@@ -79,7 +82,7 @@ impl InPlace {
         let needs_read =
             machine.secrets().failed_reads().any(|(source, failure)| application.needs_read(source, failure));
         let situation = Situation {
-            is_outdated: application.is_outdated(),
+            is_outdated: self.is_wanted && application.is_outdated(),
             is_urgent: application.has_urgent_change(),
             replaced,
             read_since: machine.secrets().read_since(),

@@ -83,7 +83,7 @@ mod tests {
     }
 
     fn accepted(answers: &mut RestartAnswers, answer: Restartable, second: u64) -> Restartable {
-        let accepted = Accepted { is_restart_under_way: false, restartable: answer };
+        let accepted = Accepted { is_restart_under_way: false, restarts_in_place: false, restartable: answer };
         answers.conclude(&Ok(accepted), Duration::from_secs(second))
     }
 

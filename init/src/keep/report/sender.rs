@@ -52,27 +52,24 @@ impl ReportSender {
         self.reporter.wake_at(last_step)
     }
 
-    /// Waits for the end of a report, if one is under way. The answer may say whether a rollout replaces this pod.
-    pub(crate) async fn next_answer(&mut self) -> Option<Result<Option<bool>, JoinError>> {
+    /// Waits for the end of a report, if one is under way. It has the answer to a request for a restart.
+    pub(crate) async fn next_answer(&mut self) -> Option<Result<Option<Accepted>, JoinError>> {
         let ended = self.requests.join_next().await?;
         Some(ended.map(|(report, result)| self.on_answer(report, result)))
     }
 
-    fn on_answer(&mut self, report: Report, result: Result<Accepted, LeaderError>) -> Option<bool> {
+    fn on_answer(&mut self, report: Report, result: Result<Accepted, LeaderError>) -> Option<Accepted> {
         let now = Clocks::read().boot;
         if report.outdated {
             restartable::save(self.restart_answers.conclude(&result, now), &self.context.directory);
         }
 
-        let is_rolling_out = match result {
-            // After a failure the leader knows of no restart, although a rollout may go on.
-            Ok(accepted) if report.failure.is_none() => Some(accepted.is_restart_under_way),
-            _ => None,
-        };
+        // After a failure the leader knows of no restart, although a rollout may go on.
+        let accepted = result.as_ref().ok().copied().filter(|_| report.outdated && report.failure.is_none());
 
         let answer = self.log_result(result);
         self.reporter.answered(answer, now);
-        is_rolling_out.filter(|_| report.outdated)
+        accepted
     }
 
     fn log_result(&mut self, result: Result<Accepted, LeaderError>) -> ReportAnswer {

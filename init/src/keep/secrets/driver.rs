@@ -1,24 +1,28 @@
 //! Performs the machine's actions for secrets. Each request gets a task.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 
 use references::summary::Version;
+use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
 use wire::refused_value::RefusedValue;
 
 use super::histories::Histories;
-use super::requests::{Completed, Shared};
+pub(crate) use super::requests::Read;
+use super::requests::{Completed, READS_MAX, Shared};
 use super::revocations::{Check, Revocations};
 use super::round::Round;
 use super::schedule::{CALL_INTERVAL, LeaseId, Outcome, SecretEvent, SecretNotice, SourceId, SourceRecord, TTL_MIN};
 use super::state::{LeaseIds, State};
+use super::writes::Writes;
 use crate::clock::Clocks;
 use crate::context::Context;
 use crate::exit::{Cause, ExitError};
 use crate::files::state_files::SECRET_STATE;
 use crate::keep::on_change::application::Observation;
+use crate::keep::token::TokenId;
 use crate::keep::token::requests::TokenRequest;
 use crate::keep::token::store::TokenStore;
 use crate::net::budget::Budget;
@@ -39,6 +43,7 @@ pub(crate) enum VersionChange {
 /// What a request has shown.
 pub(crate) struct Finished {
     pub(crate) event: SecretEvent,
+    pub(crate) accepted_token: Option<TokenId>,
     pub(crate) observation: Option<Observation>,
     pub(crate) version_change: VersionChange,
     pub(crate) expired_certificates: BTreeSet<String>,
@@ -49,6 +54,7 @@ impl Finished {
     fn with(event: SecretEvent) -> Self {
         Self {
             event,
+            accepted_token: None,
             observation: None,
             version_change: VersionChange::None,
             expired_certificates: BTreeSet::new(),
@@ -125,7 +131,10 @@ impl SecretDriver {
             volumes,
             histories,
             round,
+            writes: Writes::default(),
+            turns: Semaphore::new(READS_MAX),
             budget: Budget::new(TOTAL_BYTES_MAX),
+            responses: Mutex::default(),
             unreported_writes: 0.into(),
         });
 
@@ -160,6 +169,7 @@ impl SecretDriver {
         Some(self.requests.join_next().await?.map(|completed| match completed {
             Completed::Read {
                 source,
+                accepted_token,
                 lifetime,
                 version,
                 status_path,
@@ -190,6 +200,7 @@ impl SecretDriver {
                 };
                 Finished {
                     event,
+                    accepted_token,
                     observation,
                     version_change,
                     expired_certificates,
@@ -221,12 +232,12 @@ impl SecretDriver {
         VersionChange::Older
     }
 
-    /// `holds_back`: new KV values must stay out of the files.
-    pub(crate) fn read(&mut self, source: SourceId, request: TokenRequest, holds_back: bool) {
+    pub(crate) fn read(&mut self, read: Read, request: TokenRequest) {
         let shared = Arc::clone(&self.shared);
+        let source = read.source;
         self.requests.spawn(Box::pin(async move {
             let failed = |answer| Completed::Other(SecretEvent::Read(source, Outcome::Failed(answer)));
-            shared.read(source, &request, holds_back).await.unwrap_or_else(failed)
+            shared.read(read, request).await.unwrap_or_else(failed)
         }));
     }
 
@@ -265,9 +276,9 @@ impl SecretDriver {
         self.leases.get(lease).expect("the machine uses only leases that it has not dropped").to_owned()
     }
 
-    /// Whether a history or a version has changed. The machine does not know those.
+    /// Whether a history or a version has changed. The machine does not know those. The results of one write are saved together.
     pub(crate) fn needs_save(&self) -> bool {
-        self.saved_revision != Some(self.histories().revision())
+        self.saved_revision != Some(self.histories().revision()) && !self.has_unreported_write()
     }
 
     pub(crate) fn save(&mut self, records: Vec<SourceRecord>, context: &Context, tokens: &TokenStore, now: Clocks) {

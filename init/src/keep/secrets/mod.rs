@@ -11,3 +11,4 @@ mod revocations;
 mod round;
 pub(super) mod schedule;
 pub(super) mod state;
+mod writes;

@@ -1,21 +1,23 @@
-//! The requests of `keep` about secrets. A value exists only in the task that reads it and writes its files.
+//! The requests of `keep` about secrets. A value exists only until its files are written.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use references::summary::{Origin, Version};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
 use wire::refused_value::RefusedValue;
 
 use super::histories::Histories;
 use super::revocations::Check;
 use super::round::Round;
 use super::schedule::{SecretEvent, SourceId};
-use crate::exit::ExitError;
+use super::writes::{Change, Writes, Written};
 use crate::keep::on_change::application::Observation;
-use crate::keep::token::Answer;
 use crate::keep::token::requests::{TokenRequest, classify};
-use crate::net::budget::Budget;
+use crate::keep::token::{Answer, TokenId};
+use crate::net::budget::{Budget, Reservation};
 use crate::secrets::history;
 use crate::secrets::plan::{Plan, Usage};
 use crate::secrets::read_vault::lifetime::Lifetime;
@@ -29,14 +31,30 @@ use crate::{clock, log};
 /// Vault's errors for a lease that no longer exists, in new and old versions.
 const LEASE_IS_UNKNOWN: [&str; 3] = ["lease not found", "lease expired", "invalid lease"];
 
+/// Reads of values that do not expire, at one time. Each has its own connection. The others never wait for them.
+pub(super) const READS_MAX: usize = 4;
+
+pub(crate) struct Read {
+    pub(crate) source: SourceId,
+    pub(crate) token: TokenId,
+    /// The files have credentials from this source that expire.
+    pub(crate) expires: bool,
+    /// New KV values must stay out of the files.
+    pub(crate) holds_back: bool,
+}
+
 /// What the tasks share.
 pub(super) struct Shared {
     pub(super) plan: Arc<Plan>,
     pub(super) volumes: Volumes,
     pub(super) histories: Histories,
     pub(super) round: Round,
-    /// For the reads under way. A source has at most one, so all secrets that the init container accepts fit at once.
+    pub(super) writes: Writes,
+    /// It has [`READS_MAX`] permits.
+    pub(super) turns: Semaphore,
     pub(super) budget: Budget,
+    /// The last response of each source keeps its part of the budget. So `keep` refuses what a new pod would refuse.
+    pub(super) responses: Mutex<BTreeMap<SourceId, Reservation>>,
     /// So many reads have written files, and the driver has not got their results yet.
     pub(super) unreported_writes: AtomicUsize,
     /// For each source. Those that expire have their own, so that they never wait for a lookup that hangs.
@@ -48,6 +66,7 @@ pub(super) enum Completed {
     /// The `lease_id` must be registered before the machine learns of it.
     Read {
         source: SourceId,
+        accepted_token: Option<TokenId>,
         lifetime: Lifetime,
         version: Option<Version>,
         status_path: Option<String>,
@@ -64,65 +83,81 @@ pub(super) enum Completed {
 }
 
 impl Shared {
-    pub(super) async fn read(
-        &self,
-        id: SourceId,
-        request: &TokenRequest,
-        holds_back: bool,
-    ) -> Result<Completed, Answer> {
-        let source = &self.plan.sources[id];
-        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
-        let token = &request.token.0;
-        let read =
-            read_vault::read(&mut vault, token, &self.plan, id, &self.mounts[id], &self.budget, request.deadline).await;
-        let (mut values, lifetime, _reservation) = read.map_err(|error| {
-            log::error(&format!("{} The last files stay.", error.text));
-            self.tell_writer(id, &error);
-            error.vault.as_ref().map_or(Answer::Refused, classify)
-        })?;
-        if self.may_have_new_mount(id, &values) {
-            let found = self.mounts[id].current_accessor(&mut vault, token, source, request.deadline).await;
-            values.mount = found.unwrap_or(values.mount);
-        }
+    pub(super) async fn read(&self, read: Read, mut request: TokenRequest) -> Result<Completed, Answer> {
+        let id = read.source;
+        let asked_at = Instant::now();
+        let turn = if read.expires { None } else { self.turns.acquire().await.ok() };
+        request.deadline += asked_at.elapsed();
+
+        let (mut values, lifetime) = Box::pin(self.ask_vault(id, &request)).await?;
+        drop(turn);
 
         let lifetime = request.context.scheduled_lifetime(id, lifetime);
         let expires = matches!(lifetime, Lifetime::Lease { .. } | Lifetime::Certificate(_));
         // An init container may have passed other values on to the application.
         let needs_restart =
             request.context.restarts_on_change() && !(expires && self.plan.usages[id] == Usage::Finished);
-        let may_hold_back = holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
+        let may_hold_back = read.holds_back && lifetime == Lifetime::Static && self.plan.is_in_file(id);
         let origin = history::origin(&self.plan, id, &values, &lifetime);
+
+        let expired_certificates = expired_certificates(&self.plan, id, &values, clock::now());
+        let (version, status_path) = (values.version, values.status_path.take());
+        let accepted_token = values.proves_token.then_some(read.token);
 
         let unchanged = if self.round.add_read(id) { self.volumes.unchanged(id, &values) } else { None };
         let is_unchanged = unchanged.is_some();
 
         let written = match unchanged {
-            Some(unchanged) => Ok((false, self.record_unchanged(id, unchanged, origin, expires, needs_restart))),
-            None if needs_restart => self
-                .observe_and_write(id, &values, origin, expires, may_hold_back)
-                .map(|seen| (seen.comparison.new != seen.comparison.current, Some(seen))),
-            None => self.write(id, &values, origin).map(|has_new_values| (has_new_values, None)),
+            Some(unchanged) => {
+                let observation = self.record_unchanged(id, unchanged, origin, expires, needs_restart);
+                Ok(Written { has_new_values: false, observation })
+            }
+            None => self.write(Change { source: id, values, origin, expires, needs_restart, may_hold_back }).await,
         };
         if let Err(failure) = &written {
             log::error(&format!("{} The last files stay.", failure.what));
         }
-        if !is_unchanged {
-            self.unreported_writes.fetch_add(1, Ordering::Relaxed);
-        }
 
         let refused_key = written.as_ref().err().and_then(|failure| failure.key.as_deref());
         Ok(Completed::Read {
-            expired_certificates: expired_certificates(&self.plan, id, &values, clock::now()),
+            expired_certificates,
             refused_value: refused_key.map(|key| Box::new(RefusedValue::new(key))),
             source: id,
+            accepted_token,
             lifetime,
-            version: values.version,
-            status_path: values.status_path,
+            version,
+            status_path,
             is_written: written.is_ok(),
             is_unchanged,
-            has_new_values: matches!(written, Ok((true, _))),
-            observation: written.ok().and_then(|(_, observation)| observation),
+            has_new_values: written.as_ref().is_ok_and(|written| written.has_new_values),
+            observation: written.ok().and_then(|written| written.observation),
         })
+    }
+
+    async fn ask_vault(&self, id: SourceId, request: &TokenRequest) -> Result<(Values, Lifetime), Answer> {
+        let source = &self.plan.sources[id];
+        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
+        let token = &request.token.0;
+
+        self.set_response(id, Reservation::default());
+        let read =
+            read_vault::read(&mut vault, token, &self.plan, id, &self.mounts[id], &self.budget, request.deadline).await;
+        let (mut values, lifetime, reservation) = read.map_err(|error| {
+            log::error(&format!("{} The last files stay.", error.text));
+            self.tell_writer(id, &error);
+            error.vault.as_ref().map_or(Answer::Refused, classify)
+        })?;
+        self.set_response(id, reservation);
+
+        if self.may_have_new_mount(id, &values) {
+            let found = self.mounts[id].current_accessor(&mut vault, token, source, request.deadline).await;
+            values.mount = found.unwrap_or(values.mount);
+        }
+        Ok((values, lifetime))
+    }
+
+    fn set_response(&self, id: SourceId, reservation: Reservation) {
+        self.responses.lock().unwrap_or_else(PoisonError::into_inner).insert(id, reservation);
     }
 
     fn tell_writer(&self, id: SourceId, error: &ReadError) {
@@ -162,47 +197,8 @@ impl Shared {
         Some(Observation { source: id, comparison, expires, has_container_started, is_held_back: false })
     }
 
-    fn has_container_started(&self, id: SourceId) -> bool {
+    pub(super) fn has_container_started(&self, id: SourceId) -> bool {
         self.plan.variable_readers[id].iter().any(|name| self.volumes.has_started_with_current_variables(name))
-    }
-
-    fn observe_and_write(
-        &self,
-        id: SourceId,
-        values: &Values,
-        origin: Origin,
-        expires: bool,
-        may_hold_back: bool,
-    ) -> Result<Observation, ExitError> {
-        let comparison = self.volumes.compare(id, values)?;
-        let has_container_started = self.has_container_started(id);
-
-        let is_held_back = may_hold_back && comparison.new != comparison.current;
-        if is_held_back {
-            self.histories.hold_back(id);
-            log::debug(&format!("The new values of {} wait for the restart.", self.plan.sources[id]));
-        } else {
-            self.write(id, values, origin)?;
-        }
-
-        Ok(Observation { source: id, comparison, expires, has_container_started, is_held_back })
-    }
-
-    /// Returns whether the source had other values. A file may also change because it needed a repair.
-    fn write(&self, id: SourceId, values: &Values, origin: Origin) -> Result<bool, ExitError> {
-        self.histories.note_reads(&self.volumes);
-        let before = self.volumes.digests_of(id).ok();
-        if self.volumes.update(&[(id, values)])? {
-            let version = values.version.map_or_default(|version| format!(" to version {}", version.number));
-            log::debug(&format!("Updated the files of {}{version}.", self.plan.sources[id]));
-        }
-
-        self.round.start_with(id);
-        let digests = self.volumes.digests_of(id)?;
-        let has_new_values = before.as_ref() != Some(&digests);
-        self.histories.record(id, origin, digests);
-
-        Ok(has_new_values)
     }
 
     pub(super) async fn renew(&self, id: SourceId, lease_id: &str, request: &TokenRequest) -> Answer {

@@ -21,12 +21,12 @@ impl Round {
         !std::mem::replace(&mut self.was_read()[source], true)
     }
 
-    /// A read of this source has compared and repaired all files.
-    pub(super) fn start_with(&self, source: SourceId) {
+    /// The reads of these sources have compared and repaired all files.
+    pub(super) fn start_with(&self, sources: impl Iterator<Item = SourceId>) {
         let mut was_read = self.was_read();
 
         was_read.fill(false);
-        was_read[source] = true;
+        sources.for_each(|source| was_read[source] = true);
     }
 
     fn was_read(&self) -> MutexGuard<'_, Vec<bool>> {

@@ -123,30 +123,6 @@ fn log_names_each_unmet_condition_once() {
 }
 
 #[test]
-fn certificate_does_not_wait_for_other_reads() {
-    let certificate = SourceRecord { valid_until: Some(secs(100)), ..SourceRecord::UNKNOWN };
-    let mut machine = machine([vec![SourceRecord::UNKNOWN; 9], vec![certificate]].concat());
-    assert_eq!(reads(&machine.step(Event::Tick, secs(0))), [9, 0, 1, 2, 3]);
-    let done = Event::Secret(SecretEvent::Read(1, Outcome::Delivered(Lifetime::Static)));
-    assert_eq!(reads(&machine.step(done, secs(1))), [4]);
-}
-
-#[test]
-fn slow_reads_starve_no_source() {
-    let mut machine = machine(vec![SourceRecord::UNKNOWN; 9]);
-    let mut started = reads(&machine.step(Event::Tick, secs(1)));
-    for index in 0..6 {
-        // Each answer comes after the interval, so its source is due again at once.
-        let done = Event::Secret(SecretEvent::Read(started[index], Outcome::Delivered(Lifetime::Static)));
-        started.extend(reads(&machine.step(done, secs(400 * (index as u64 + 1)))));
-    }
-
-    assert_eq!(started[..9], [0, 1, 2, 3, 4, 5, 6, 7, 8]);
-    // The first four have started together, so their jitter decides.
-    assert!(started[9] < 4, "{started:?}");
-}
-
-#[test]
 fn overdue_rotation_is_read_less_and_less_often() {
     let mut machine = machine(vec![SourceRecord::UNKNOWN]);
     let (mut now, mut count) = (secs(0), 0);

@@ -241,6 +241,13 @@ impl Token {
         self.check_at = now;
     }
 
+    /// A read has proved as much as a lookup. Without jitter, the next lookup comes after the next read of that secret.
+    pub(crate) fn accepted(&mut self, now: Time, check_interval: Duration) {
+        if now < self.check_at && !self.is_in_doubt {
+            self.check_at = now + check_interval;
+        }
+    }
+
     /// Asks Vault at once.
     pub(crate) fn ask_now(&mut self, now: Time) {
         self.check_now(now);

@@ -41,6 +41,7 @@ pub(crate) async fn read(
     };
     let reservation = vault.take_reservation();
 
+    let is_kv = matches!(mount.engine, Engine::Kv1 | Engine::Kv2);
     match answer {
         Ok(body) => {
             let time = AnswerTime { now: vault.time.unwrap_or_else(clock::now), age: vault.age };
@@ -54,6 +55,7 @@ pub(crate) async fn read(
                 serial.map(|serial| format!("{}{}cert/{}", source.namespace(), encode(&mount.path), encode(&serial)));
             let values = Values {
                 has_lease: matches!(answer.lifetime, Lifetime::Lease { .. }),
+                proves_token: (is_kv || answer.values.counts_down) && vault.age.is_zero(),
                 mount: mount.accessor,
                 status_path,
                 read_seconds: vault.asked_seconds,
@@ -68,7 +70,6 @@ pub(crate) async fn read(
                 mounts.forget(&mount).await;
             }
 
-            let is_kv = matches!(mount.engine, Engine::Kv1 | Engine::Kv2);
             let is_absent = is_kv && failed.not_found.as_ref().is_some_and(|body| not_found(body, &request).is_some());
             if is_absent && plan.is_optional(index) {
                 let values = Values { mount: mount.accessor, read_seconds: vault.asked_seconds, ..Values::absent() };

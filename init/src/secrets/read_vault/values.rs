@@ -19,6 +19,8 @@ pub(crate) struct Values {
     /// The key [`COUNTDOWN`] changes with each read, also if the credential does not.
     pub(crate) counts_down: bool,
     pub(crate) has_lease: bool,
+    /// Vault itself has checked the token for this response. Some paths, such as pki/cert, need none.
+    pub(crate) proves_token: bool,
     /// Only KV version 2 has it.
     pub(crate) version: Option<Version>,
     /// This is the accessor of the mount.
@@ -39,6 +41,7 @@ impl Values {
             is_absent: false,
             counts_down: false,
             has_lease: false,
+            proves_token: false,
             version: None,
             mount: None,
             rotated_micros: None,

@@ -195,11 +195,16 @@ impl Volumes {
         self.plan.entries.iter().filter(move |entry| entry.source == source)
     }
 
-    /// Writes nothing.
-    pub(crate) fn compare(&self, source: usize, values: &Values) -> Result<Comparison, ExitError> {
+    /// Returns a comparison for each source, and writes nothing.
+    pub(crate) fn compare(&self, answers: &[(usize, &Values)]) -> Result<Vec<Comparison>, ExitError> {
+        if answers.is_empty() {
+            return Ok(Vec::new());
+        }
+
         let current = self.read()?;
-        let new = render(&self.plan, &[(source, values)], &current)?;
-        Ok(Comparison { current: self.digest(source, &current), new: self.digest(source, &new) })
+        let new = render(&self.plan, answers, &current)?;
+        let compare = |source| Comparison { current: self.digest(source, &current), new: self.digest(source, &new) };
+        Ok(answers.iter().map(|(source, _)| compare(*source)).collect())
     }
 
     fn digest(&self, source: usize, trees: &Trees) -> Digest {

@@ -3,6 +3,7 @@
 mod admission;
 mod derived;
 mod encodings;
+mod expiry;
 mod fields;
 mod init_container;
 mod keys;
@@ -88,6 +89,8 @@ pub(crate) struct Change<'a> {
     /// The new value of `vault-all-keys`.
     pub(crate) all_keys: Option<String>,
     pub(crate) needs_keep: bool,
+    /// It reads credentials that expire or rotate.
+    pub(crate) needs_restart: bool,
     /// A labelled pod sees its token only as long as it has no secrets.
     pub(crate) needs_token: bool,
 }

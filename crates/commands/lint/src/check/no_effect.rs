@@ -17,7 +17,7 @@ use crate::yaml::Node;
 const DOMAIN: &str = "pod.boostport.com/";
 
 /// The annotations that a user may write, after [`PREFIX`].
-const OPTIONS: [&str; 18] = [
+const OPTIONS: [&str; 19] = [
     "all-keys",
     "containers",
     "cpu",
@@ -25,6 +25,7 @@ const OPTIONS: [&str; 18] = [
     "discard-token",
     "keep",
     "literal-env",
+    "may-expire",
     "memory",
     "on-change",
     "readiness",

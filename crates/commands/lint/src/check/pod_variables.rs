@@ -9,6 +9,7 @@ use references::place::Holder;
 use references::text::{Position, is_kept_ciphertext};
 use references::variable::{has_refused_notation, is_plain_sentence, is_valid_name};
 
+use super::expiry::Ending;
 use super::init_container::{self, Parts};
 use super::keys::Keys;
 use super::places::Expandable;
@@ -19,7 +20,7 @@ use crate::finding::Location;
 use crate::listing::{Row, Store};
 use crate::message::{self, Malformed, Message};
 use crate::object::{Object, PREFIX, our_entry};
-use crate::pod::{Origin, Pod, PodContainer};
+use crate::pod::{Pod, PodContainer};
 use crate::search::{Found, Reference, pod_variable, search};
 use crate::yaml::{Node, Value};
 
@@ -41,8 +42,7 @@ pub(super) struct PodCheck<'a, 'r> {
     references: usize,
     issued: Issued,
     pub(super) parts: Parts,
-    /// The sources that have a lease, by the form of their paths.
-    leased: BTreeSet<Source>,
+    pub(super) ending: Vec<Ending>,
     is_refused: bool,
     pub(super) steps: BTreeSet<String>,
 }
@@ -70,6 +70,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             variables: Vec::new(),
             all_keys: None,
             needs_keep: false,
+            needs_restart: false,
             needs_token: false,
         };
 
@@ -84,7 +85,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             references: 0,
             issued: Issued::default(),
             parts: Parts::new(),
-            leased: BTreeSet::new(),
+            ending: Vec::new(),
             is_refused: false,
             steps: BTreeSet::new(),
         }
@@ -96,10 +97,10 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.check_variables(&container);
         }
 
-        self.check_lease(store);
         self.check_tokens();
 
         self.check_objects(keys);
+        self.check_expiry(store);
         self.check_expansions();
         self.check_init_variables();
 
@@ -119,7 +120,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         change.needs_label = !self.pod.has_label() && (has_secrets || adds_secrets);
         change.needs_token = self.pod.has_label() && !has_secrets && self.pod.option("credentials").is_none();
 
-        let adds_annotation = change.needs_keep || change.all_keys.is_some();
+        let adds_annotation = change.needs_keep || change.needs_restart || change.all_keys.is_some();
         let change = (!is_injected && (adds_secrets || change.needs_label || adds_annotation)).then_some(change);
         Ok(CheckedPod {
             change,
@@ -150,6 +151,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
         self.expandable.extend(variable.map(str::to_owned).zip(Expandable::of(found)));
         self.results.encodings.add(self.object, found, variable, location);
         self.results.variables.extend(variable.and_then(|target| target.rsplit('/').next()).map(str::to_owned));
+        self.ending.extend(found.references.iter().filter_map(|reference| Ending::of(&reference.source, variable)));
         self.list_all(found);
     }
 
@@ -161,6 +163,7 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
     fn list_line(&mut self, line: &Line) {
         let is_optional = line.options.is_optional;
+        self.ending.extend(Ending::of(&line.source, None));
 
         match line.keys().as_slice() {
             [] => self.list(&line.source, None, is_optional),
@@ -170,26 +173,9 @@ impl<'a, 'r> PodCheck<'a, 'r> {
 
     fn list(&mut self, source: &Source, key: Option<&str>, is_optional: bool) {
         self.issued.add(source, key);
-        self.leased.extend(looks_leased(source).then(|| source.clone()));
 
         if let Some(listing) = &mut self.results.listing {
             listing.insert(Row::new(self.object, &self.pod, source, key, is_optional));
-        }
-    }
-
-    /// The policy `injection/workloads.yaml` has the same rule. It sees no object, so this runs before their check.
-    fn check_lease(&mut self, store: Option<&Store>) {
-        let is_leased = |source: &&Source| !store.is_some_and(|store| store.contains(source));
-        let Some(source) = self.leased.iter().find(is_leased) else { return };
-        let pod = &self.pod;
-
-        let is_template = !pod.path.is_empty() && pod.origin != Origin::Operator && pod.init_container.is_none();
-        let keeps_running = pod.node.text_at(&["spec", "restartPolicy"]).is_none_or(|policy| policy == "Always");
-        let has_decided = pod.has_keep() || pod.option("keep").is_some();
-        let is_on_purpose = pod.ignores_references() || self.object.ignores_references();
-
-        if is_template && keeps_running && pod.has_label() && !has_decided && !is_on_purpose {
-            self.results.findings.add(pod.location(self.object), message::lease_ends(source));
         }
     }
 
@@ -408,11 +394,4 @@ impl<'a, 'r> PodCheck<'a, 'r> {
             self.refuse(self.pod.location(self.object), message::too_many_references());
         }
     }
-}
-
-fn looks_leased(source: &Source) -> bool {
-    let parts = Vec::from_iter(source.path.split('/'));
-
-    matches!(parts.as_slice(), [mount, .., "creds" | "sts", _] if !["~", "secret", "kv"].contains(mount))
-        && !source.path.contains("/data/")
 }

@@ -31,6 +31,8 @@ pub(crate) async fn lint(flags: &Flags, namespace: Option<&str>) -> Result<Repor
         vec![cluster.namespace(namespace.unwrap_or(client.default_namespace())).await?]
     };
     let resources = snapshot::served_resources(&cluster).await?;
+    // Our policy for workloads lists the labels whose pods get restarts. Few users may read it.
+    let with_restarts = cluster.policy_variables("restartsFor").await.unwrap_or_default().concat();
 
     let mut all = Report { references: flags.references.then(BTreeSet::new), ..Report::default() };
     for namespace in namespaces {
@@ -38,7 +40,7 @@ pub(crate) async fn lint(flags: &Flags, namespace: Option<&str>) -> Result<Repor
         let name = ObjectName { kind: "Namespace".to_owned(), namespace: None, name: snapshot.namespace.clone() };
         let location = Location::in_cluster(name, "its objects");
 
-        match check(&snapshot, flags) {
+        match check(&snapshot, flags, &with_restarts) {
             Ok(report) => {
                 all.findings.append(report.findings);
                 all.references.iter_mut().zip(report.references).for_each(|(all, rows)| all.extend(rows));
@@ -54,7 +56,7 @@ pub(crate) async fn lint(flags: &Flags, namespace: Option<&str>) -> Result<Repor
     Ok(all)
 }
 
-fn check(snapshot: &Snapshot, flags: &Flags) -> Result<Report, InputError> {
+fn check(snapshot: &Snapshot, flags: &Flags, with_restarts: &str) -> Result<Report, InputError> {
     let manifests = Manifests::parse(&snapshot.inputs, Budget::default())?;
     let mut objects = manifests.objects(None)?;
     objects.retain(|object| !is_only_for_bank_vaults(object));
@@ -79,7 +81,8 @@ fn check(snapshot: &Snapshot, flags: &Flags) -> Result<Report, InputError> {
             if with_references.contains(&name) && !snapshot.has_pod(&name) {
                 report.findings.add(pod.location(object), message::no_pod());
             }
-            if pod.option("on-change") == Some("restart") {
+            let has_restarts = pod.login().is_some_and(|(label, _)| with_restarts.contains(&format!("vault-{label}")));
+            if pod.option("on-change") == Some("restart") && !has_restarts {
                 report.findings.add(pod.location(object), message::needs_restarts());
             }
         }

@@ -48,6 +48,9 @@ pub(super) fn metadata(change: &Change<'_>, login: &Login) -> Value {
     if change.needs_keep {
         set("annotations", "keep", "true");
     }
+    if change.needs_restart {
+        set("annotations", "on-change", "restart");
+    }
     if change.needs_token {
         set("annotations", "credentials", "token");
     }

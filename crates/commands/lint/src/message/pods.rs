@@ -151,23 +151,20 @@ pub(crate) fn too_many_copied_files() -> Message {
     ))
 }
 
-pub(crate) fn lease_ends(path: &dyn Display) -> Message {
-    let remedy = "Give the pod template the annotation pod.boostport.com/vault-on-change: restart. If they need no \
-                  renewal, give it pod.boostport.com/vault-keep: \"false\". If the path is in the installation's KV \
-                  store, add --store MOUNT to this command.";
+pub(crate) fn credentials_end(path: &dyn Display) -> Message {
+    let cause =
+        format!("The credentials from {path} expire or rotate, and the pod would keep running with the old ones.");
+    let remedy = "Give the pod template the annotation pod.boostport.com/vault-on-change: restart. lint --fix does that. \
+                  For a file that the application reads again, vault-keep: \"true\" is enough. If they may end, set \
+                  vault-may-expire: \"true\". If the path is in the installation's KV store, add --store MOUNT to this command.";
 
-    error(
-        "refused-pod",
-        format!("Nothing would renew the lease of {path}, so the API server refuses this workload."),
-        remedy,
-    )
+    error("refused-pod", cause, remedy)
 }
 
 pub(crate) fn needs_restarts() -> Message {
-    let cause = "This needs rolling restarts, and lint does not see whether they are on. Otherwise the API server \
-                 refuses such a workload.";
+    let cause = "This needs rolling restarts, and they are off, or you may not read the admission policy that says so.";
 
-    advice("needs-restarts", cause, "Set restarts.enabled=true in the chart, or write restart-containers.")
+    advice("needs-restarts", cause, "Set restarts.enabled=true in the chart.")
 }
 
 pub(crate) fn not_marked() -> Message {

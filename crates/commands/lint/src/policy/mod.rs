@@ -120,6 +120,7 @@ fn settings(label: &str, marker: &str) -> Json {
         "image": "init",
         "imagePullPolicy": "IfNotPresent",
         "imagePullSecrets": [],
+        "inPlace": false,
         "label": label,
         "isKubernetesAuth": false,
         "loginAudience": "",

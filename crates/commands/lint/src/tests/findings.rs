@@ -304,7 +304,7 @@ fn name_cannot_forge_a_line() {
 
 #[test]
 fn certificate_options_are_checked_like_the_others() {
-    let with_files = |lines| codes(&[labelled(with_variable("a"), &[("secret-files", lines)])]);
+    let with_files = |lines| codes(&[labelled(with_variable("a"), &[("keep", "true"), ("secret-files", lines)])]);
     let valid = "a/=pki/issue/a format=tls mode=0444\nb=pki/issue/a format=pkcs12\nc=secret/a#k encode=pkcs12";
     assert_eq!(with_files(valid), NONE);
 

@@ -5,7 +5,7 @@ use references::line::{FILES_MAX, REFERENCES_MAX};
 use super::*;
 use crate::error::USES_MAX;
 
-fn secret_with(keys: usize, value: impl Fn(usize) -> String) -> Value {
+pub(super) fn secret_with(keys: usize, value: impl Fn(usize) -> String) -> Value {
     let data: Value = (0..keys).map(|key| (format!("K{key}"), value(key))).collect();
 
     json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": data})
@@ -61,16 +61,6 @@ fn lines_of_a_manual_injection_are_checked() {
 
         assert_eq!(codes(&[pod]), expected, "{lines}");
     }
-}
-
-#[test]
-fn lease_needs_a_decision_about_its_renewal() {
-    let pod = |path: &str, options| labelled(with_variable(&format!("vault:{path}#password")), options);
-
-    assert_eq!(codes(&[pod("database/creds/web", &[])]), ["refused-pod"]);
-    assert_eq!(codes(&[pod("database/creds/web", &[("keep", "false")])]), NONE);
-    assert_eq!(codes(&[pod("database/creds/web", &[("on-change", "restart")])]), NONE);
-    assert_eq!(codes(&[pod("secret/creds/web", &[])]), NONE);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Small manifests in the shapes of public charts, through the command's flags.
 
 mod all_keys;
+mod expiry;
 mod findings;
 mod fix;
 mod input;

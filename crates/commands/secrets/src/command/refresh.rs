@@ -2,17 +2,19 @@
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use verdicts::{Answers, Pod, Selection, Times};
+use verdicts::{Answers, Pod, Selection, State, Times, Verdict};
 
+use super::Command;
 use super::pods::Pods;
 use crate::error::Error;
-use crate::flags::Flags;
 use crate::output::Report;
-use api_clients::clock::now_millis;
+use api_clients::clock::{now_millis, now_seconds};
 use api_clients::cluster::{Cluster, PATCHES_AT_ONCE, PatchError, PodReference};
+use api_clients::vault::Scope;
 
 /// The report has only notes.
-pub(super) async fn ask_sidecars(cluster: &Cluster, flags: &Flags, selection: &Selection) -> Result<Report, Error> {
+pub(super) async fn ask_sidecars(command: &Command<'_>, cluster: &Cluster) -> Result<Report, Error> {
+    let Command { flags, selection, .. } = command;
     let mut pods = Pods::list(cluster, flags, false).await?.ours;
     if !selection.includes_all() {
         cluster.read_logs(&mut pods, selection).await;
@@ -52,9 +54,21 @@ pub(super) async fn ask_sidecars(cluster: &Cluster, flags: &Flags, selection: &S
         ));
     }
 
+    let times = Times { now_seconds: now_seconds(), changed_seconds: flags.changed_at };
+    let plain = Vec::from_iter(others.into_iter().filter(|pod| !pod.has_sidecar()));
+    let sources = plain.iter().flat_map(|pod| pod.vault_sources(selection, times)).collect();
+    let answers = command.ask_vault(sources, Scope::KvAndStaticRoles).await;
+
+    // Without an answer of Vault, only a command that has asked no sidecar has certainly done nothing.
+    let is_old = |verdict: &Verdict| verdict.state > State::Unknown || verdict.state == State::Unknown && asked == 0;
+    let old = plain.iter().filter(|pod| pod.verdicts(selection, &answers, times).iter().any(is_old)).count();
+    if old > 0 {
+        notes.push(format!("Not asked: pods without the sidecar that may have an old secret ({old}). Restart them."));
+    }
+
     Ok(Report {
         notes,
-        is_incomplete: pods.is_empty() || ignoring > 0,
+        is_incomplete: pods.is_empty() || ignoring + old > 0,
         proven: false,
         ..Report::new(Vec::new(), false)
     })

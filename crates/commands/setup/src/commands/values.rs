@@ -8,7 +8,7 @@ use crate::failure::{Failure, Result};
 use crate::file::write::yaml;
 use crate::file::{Draft, PRODUCT};
 use crate::flags::{self, Init};
-use crate::observed::Observed;
+use crate::observed::{Observed, strings};
 use crate::wanted::{STATIC_PKI_POLICY, service_accounts};
 use crate::{keys, policy, release};
 
@@ -51,7 +51,7 @@ pub(super) fn draft(
     };
 
     let pki = pki_mount(flags, exists, seen)?;
-    let mut sections = chosen(source, controller, seen);
+    let mut sections = chosen(source, controller, seen, !is_complete && draft.values.get("watcher").is_none());
     if let Some(pki) = pki.as_ref().filter(|_| is_complete || draft.values.get("vault").is_some()) {
         sections.push(yaml(&json!({"vault": {"pkiMount": pki}})));
     }
@@ -63,7 +63,7 @@ pub(super) fn draft(
                     .to_owned(),
             );
         }
-        sections.splice(..0, defaults(source, &draft, pki.as_deref(), has_release)?);
+        sections.splice(..0, defaults(source, &draft, pki.as_deref(), has_release, seen)?);
     }
 
     let end_of_line = if draft.text.contains("\r\n") { "\r\n" } else { "\n" };
@@ -123,7 +123,13 @@ fn without_old_values(mut values: Value) -> Value {
 }
 
 /// Each text has one top key.
-fn defaults(source: &Source<'_>, draft: &Draft, pki: Option<&str>, has_release: bool) -> Result<Vec<String>> {
+fn defaults(
+    source: &Source<'_>,
+    draft: &Draft,
+    pki: Option<&str>,
+    has_release: bool,
+    seen: &Observed,
+) -> Result<Vec<String>> {
     let flags = source.flags;
     let mut sections = Vec::new();
 
@@ -156,13 +162,21 @@ fn defaults(source: &Source<'_>, draft: &Draft, pki: Option<&str>, has_release: 
     }
 
     if flags.has_jwt_mount() && !flags.no_controller && draft.values["controller"]["enabled"] != false && !has_release {
-        sections.push("restarts:\n  enabled: true\n".to_owned());
+        sections.push(format!("restarts:\n  enabled: true\n  inPlace: {}\n", can_restart_in_place(seen)));
     }
     Ok(sections)
 }
 
+/// The scheduler gives a pod that may restart in place only to a node with this feature.
+fn can_restart_in_place(seen: &Observed) -> bool {
+    let has_feature =
+        |node: &Value| strings(&node["status"]["declaredFeatures"]).contains(&"RestartAllContainersOnContainerExits");
+
+    seen.items("/api/v1/nodes?labelSelector=kubernetes.io/os!=windows").is_ok_and(|nodes| nodes.iter().all(has_feature))
+}
+
 /// What the command line asks for, and what Vault says about the controller.
-fn chosen(source: &Source<'_>, controller: &Controller, seen: &Observed) -> Vec<String> {
+fn chosen(source: &Source<'_>, controller: &Controller, seen: &Observed, is_new: bool) -> Vec<String> {
     let flags = source.flags;
     let mut sections = Vec::new();
 
@@ -180,7 +194,13 @@ fn chosen(source: &Source<'_>, controller: &Controller, seen: &Observed) -> Vec<
         sections.push(json!({"controller": {"enabled": false}}));
     }
     if !flags.watcher_namespaces.is_empty() {
-        sections.push(json!({"watcher": {"enabled": true, "namespaces": flags.watcher_namespaces}}));
+        let mut watcher = json!({"enabled": true, "namespaces": flags.watcher_namespaces});
+        // An existing installation must not get a permission that its values have not asked for.
+        if is_new {
+            watcher["refresh"] = true.into();
+            watcher["refreshIntervalSeconds"] = "auto".into();
+        }
+        sections.push(json!({"watcher": watcher}));
     }
     // A token that cannot read each role cannot make that statement.
     if flags.service_account_login

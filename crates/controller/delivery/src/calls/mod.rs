@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use self::history::RequestKind;
 pub use self::listener::CallListener;
@@ -28,13 +28,16 @@ use crate::worker::job::{AttemptEnd, Job, Progress};
 use crate::worker::{self, settle};
 use domain::announcement::Announcement;
 use domain::call::{self, CallError};
-use domain::ids::{PodRef, PodUid, RoleName};
-use domain::pod::{Pod, StartOutcome};
+use domain::ids::{AttemptId, InstanceKey, PodRef, PodUid, RoleName};
+use domain::pod::{self, Candidate, Decision, Pod, StartOutcome};
 use domain::proof::ProvenPod;
 use domain::work::Fact;
 
 /// Requests that the service's loop has not taken yet. It never waits, so they are few.
 const MAX_TURN_REQUESTS: usize = 64;
+
+/// An init container closes its call just before it answers the push that it has accepted.
+const OTHER_ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// Passes calls to the current leadership of this replica. Clones share it.
 #[derive(Clone, Default)]
@@ -51,6 +54,8 @@ struct State {
 pub struct AdmittedCall {
     ctx: Arc<Context>,
     job: Job,
+    /// The init container that was waiting when the pod called. A push may reach it at the same time.
+    instance: Option<InstanceKey>,
     turn: Turn,
     _slot: CallSlot,
 }
@@ -98,7 +103,13 @@ impl Calls {
         let turn = turn.await.map_err(|_| CallError::NotLeading)??;
 
         let job = Job::new(next_key()?, &pod, role, Duration::ZERO);
-        Ok(AdmittedCall { ctx: ctx.clone(), job, turn, _slot: slot })
+        let instance = match pod::decide(&pod) {
+            Decision::Deliver(Candidate { container, container_id, .. }) if !pod::is_sidecar(&pod) => {
+                Some(InstanceKey { pod: uid.clone(), container, container_id, generation: 0 })
+            }
+            _ => None,
+        };
+        Ok(AdmittedCall { ctx: ctx.clone(), job, instance, turn, _slot: slot })
     }
 
     /// Remembers the answer to a request with the verified token of `pod`, and announces a refusal.
@@ -172,6 +183,18 @@ async fn authorize(ctx: &Context, caller: &ProvenPod, from: IpAddr) -> Result<(P
     Ok((pod, role))
 }
 
+/// Returns the attempt that the init container has accepted. Its answer may still be on its way to the ledger.
+async fn accepted_push(ctx: &Context, instance: &InstanceKey) -> Option<AttemptId> {
+    let deadline = Instant::now() + OTHER_ANSWER_MAX;
+    loop {
+        let entry = ctx.ports.ledger.read(instance)?;
+        if entry.accepted().is_some() || entry.unsettled().next().is_none() || deadline <= Instant::now() {
+            return entry.accepted().cloned();
+        }
+        sleep(OTHER_ANSWER_MAX / 20).await;
+    }
+}
+
 impl AdmittedCall {
     /// Pushes one `secret_id` over `connection`, and returns whether the pod accepted it.
     pub async fn deliver(self, connection: Box<dyn PodConnection>) -> bool {
@@ -182,8 +205,19 @@ impl AdmittedCall {
         let attempted = worker::attempt(ctx, job, &mut progress, before_push, Some(connection)).await;
         drop(in_flight);
 
-        // No status of the pod will tell more about this push. Without an answer, its secret_id is kept.
-        settle::by_start_outcome(ctx, &job.key, &StartOutcome::Lost, &mut progress.tokens).await;
+        // No status of the pod will tell more about this push. Without an answer, its secret_id is kept, unless the pod
+        // has closed its call because it has accepted another one.
+        let other = match self.instance.filter(|_| !progress.tokens.is_empty()) {
+            Some(instance) => accepted_push(ctx, &instance).await,
+            None => None,
+        };
+        let outcome = other.map_or(StartOutcome::Lost, |attempt| StartOutcome::Exited {
+            code: 0,
+            message: Some(format!("attempt={attempt}").into()),
+            at: None,
+            next: None,
+        });
+        settle::by_start_outcome(ctx, &job.key, &outcome, &mut progress.tokens).await;
 
         let announce = |what| ctx.announce(&job.pod, what);
         match &attempted.end {

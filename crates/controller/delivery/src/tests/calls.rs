@@ -386,3 +386,22 @@ async fn the_drain_waits_for_a_call_but_not_for_its_turn() {
     };
     assert_eq!(tokio::join!(call(&env), waits, stops), (Ok(true), Err(CallError::NotLeading), (1, 0)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn unanswered_call_is_revoked_once_the_pod_has_accepted_a_push() {
+    for (has_push, revoked) in [(true, 1), (false, 0)] {
+        let env = started().await;
+        let pod = pod("web", IP);
+        env.with(|state| state.found.insert("web".to_owned(), pod.clone()));
+        let admitted = admit(&env, &pod, pod.ips[0]).await.unwrap();
+
+        if has_push {
+            env.apply(&pod).await;
+            env.advance(1).await;
+        }
+        env.answers(IP, [broken()]);
+
+        assert!(!admitted.deliver(env.dial(&pod.ips).await.unwrap()).await);
+        assert_eq!(env.count(|call| matches!(call, Call::Revoke(..))), revoked);
+    }
+}

@@ -289,6 +289,32 @@ async fn waiting_pods_are_counted_without_a_leader() {
     assert_eq!(standby.feed.waiting_counts(), counts(2, 9_000));
 }
 
+#[tokio::test(start_paused = true)]
+async fn pod_waits_on_after_its_init_container_has_timed_out() {
+    use domain::pod::{ContainerState, Target, Termination};
+
+    let standby = Standby::start(MAX_PODS);
+    let end = |exit_code| Termination { id: None, exit_code, at: Some(Timestamp(304_000)), message: None };
+    let running = |since| ContainerState::Running { id: Some("containerd://a".into()), since: Some(Timestamp(since)) };
+
+    for (state, last, oldest) in [
+        (running(4_000), None, Some(4_000)),
+        (ContainerState::Terminated(end(3)), None, Some(4_000)),
+        (ContainerState::Waiting, Some(end(3)), Some(4_000)),
+        (running(320_000), Some(end(3)), Some(4_000)),
+        // It has got its push, and cannot read a secret.
+        (ContainerState::Waiting, Some(end(10)), None),
+        (running(340_000), Some(end(10)), Some(340_000)),
+    ] {
+        let mut pod = pod("web");
+        let Target::Init { status, .. } = &mut pod.role_request.as_mut().unwrap().target else { unreachable!() };
+        (status.state, status.last) = (state, last);
+
+        standby.says([PodEvent::Applied(pod.into())]).await;
+        assert_eq!(standby.feed.waiting_counts().oldest, oldest.map(Timestamp));
+    }
+}
+
 // A metrics page with 10,000 pending pods must be ready in 5 ms. The limit here allows for a debug build on a busy
 // machine.
 #[tokio::test(start_paused = true)]

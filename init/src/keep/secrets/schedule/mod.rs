@@ -30,9 +30,6 @@ pub(crate) const TTL_MIN: Duration = Duration::from_secs(30);
 /// The controller gives a pod one secret_id in this time.
 pub(crate) const CALL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Reads of values that do not expire, at one time. Each has its own connection. The others never wait for them.
-const READS_MAX: usize = 4;
-
 /// The index of a source.
 pub(crate) type SourceId = usize;
 
@@ -137,6 +134,10 @@ impl Schedule {
             notices: Vec::new(),
             jitter,
         }
+    }
+
+    pub(crate) fn expires(&self, source: SourceId) -> bool {
+        self.sources[source].expires()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -297,10 +298,9 @@ impl Schedule {
     }
 
     pub(crate) fn wake_at(&self, tokens: Tokens, now: Time) -> Option<Time> {
-        let has_room = self.reads() < READS_MAX;
         let of_source = |source: &SourceSchedule| {
             let renewals = source.leases().filter_map(|lease| Some(lease.renewal()?.0));
-            let read = source.next_read(tokens, now).filter(|_| has_room || source.expires());
+            let read = source.next_read(tokens, now);
             let interval = |id| (Some(id) == source.current_id()).then_some(self.check_interval);
             let checks = source.leases().filter_map(|lease| Some(lease.next_check(interval(lease.id))?.0));
             renewals.chain(checks).chain(read).chain(source.next_expiry(tokens)).min()
@@ -310,7 +310,7 @@ impl Schedule {
 
     /// `is_stopping`: only the state is saved, so that `ready` and the next start know of revoked tokens.
     pub(crate) fn step(&mut self, tokens: Tokens, is_stopping: bool, now: Time) -> Vec<SecretAction> {
-        self.queue.activate_due(now, READS_MAX.saturating_sub(self.reads()));
+        self.queue.activate_due(now);
         let active: Vec<SourceId> = self.queue.active().collect();
 
         let mut actions = Vec::new();
@@ -386,16 +386,12 @@ impl Schedule {
     }
 
     fn reads_to_start(&self, tokens: Tokens, now: Time) -> Vec<SourceId> {
-        let due = self.queue.active().filter(|id| self.sources[*id].next_read(tokens, now) == Some(now));
-        let (urgent, mut others): (Vec<_>, Vec<_>) = due.partition(|id| self.sources[*id].expires());
-        // If the reads take longer than the interval, each source must still get its turn.
-        others.sort_by_key(|id| self.sources[*id].last_read());
-        others.truncate(READS_MAX.saturating_sub(self.reads()));
-        [urgent, others].concat()
-    }
+        let mut due =
+            Vec::from_iter(self.queue.active().filter(|id| self.sources[*id].next_read(tokens, now) == Some(now)));
 
-    fn reads(&self) -> usize {
-        self.active().filter(|(_, source)| source.is_reading() && !source.expires()).count()
+        // If the token has few uses left, each source must still get its turn.
+        due.sort_by_key(|id| (!self.sources[*id].expires(), self.sources[*id].last_read()));
+        due
     }
 
     /// Why an outage of half of the TTL may interrupt this pod.

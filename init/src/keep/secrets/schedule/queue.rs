@@ -29,14 +29,8 @@ impl Queue {
         self.idle.first().map(|(_, source)| *source)
     }
 
-    /// Activates at most `most` sources whose reads are due, the earliest first.
-    pub(super) fn activate_due(&mut self, now: Time, most: usize) {
-        for _ in 0..most {
-            let Some(&(due, source)) = self.idle.first().filter(|(due, _)| *due <= now) else { return };
-
-            self.idle.remove(&(due, source));
-            self.active.insert(source);
-        }
+    pub(super) fn activate_due(&mut self, now: Time) {
+        self.active.extend(self.idle.extract_if(..=(now, SourceId::MAX), |_| true).map(|(_, source)| source));
     }
 
     pub(super) fn activate(&mut self, source: SourceId) {
