@@ -234,26 +234,42 @@ variables:
         (login == 'vault-role' ? ' and serviceAccountLogin.rolesHaveAudience=true' : '') + ' in the chart')[0])
   # Only the form of a path tells that its credentials end. A pod that ends, as that of a Job, may not outlive them, and
   # neither may an init container. The sidecar updates a file, and only a restart updates a variable.
+  - name: mayKeepOldValues
+    expression: |-
+      variables.indexes.map(i, variables.isLabelled[i] && variables.markers[i] == '' && !variables.isPod &&
+        variables.templates[i].spec.?restartPolicy.orValue('Always') == 'Always' &&
+        ![['keep', 'false'], ['may-expire', 'true'], ['readiness', 'true'], ['on-change', 'restart-containers']].exists(pair,
+          variables.annotations[i][?('pod.boostport.com/vault-' + pair[0])].orValue('') == pair[1]) &&
+        (variables.annotations[i][?'pod.boostport.com/vault-on-change'].orValue('') != 'restart' ||
+          variables.objects[i].spec.?strategy.or(variables.objects[i].spec.?updateStrategy).?type.orValue('') in ['Recreate', 'OnDelete']))
+  - name: exitingContainers
+    expression: |-
+      variables.templates.map(template, template.?spec.?initContainers.orValue([]).map(c, !has(c.restartPolicy), string(c.name)))
+  # A line without a container, and each file, goes to the containers of vault-containers.
+  - name: lastingReferences
+    expression: |-
+      variables.indexes.map(i, !variables.mayKeepOldValues[i] ? '' : [variables.annotations[i]].map(own,
+        [own[?'pod.boostport.com/vault-containers'].orValue('').split(',').all(name, name.trim() in variables.exitingContainers[i])].map(allExit,
+          own[?'pod.boostport.com/vault-secret-env'].orValue('').findAll(r'(?m)^[ \t]*[^\s#].*').filter(line,
+            line.matches('^[^=]*/') ? !(line.trim().split('/')[0] in variables.exitingContainers[i]) : !allExit) +
+          (allExit || 'pod.boostport.com/vault-on-change' in own || own[?'pod.boostport.com/vault-keep'].orValue('') == 'true' ? [] :
+            own[?'pod.boostport.com/vault-secret-files'].orValue('').findAll(r'(?m)^\s*[^\s#].*')) +
+          (own[?'pod.boostport.com/vault-literal-env'].orValue('') == 'true' ? [] :
+            variables.containers[i].map(c, !(c.name in variables.exitingContainers[i]),
+              c.?env.orValue([]).map(e, e.?value.orValue('')).join('\n').findAll(r'vault:[\w~]\S*#').join('\n')))
+        )[0].join('\n'))[0])
   - name: endingPaths
     expression: |-
-      variables.indexes.map(i, [['keep', 'literal-env', 'may-expire', 'on-change', 'readiness', 'secret-env', 'secret-files'].map(name,
-          string(variables.annotations[i][?('pod.boostport.com/vault-' + name)].orValue('')))].map(own,
-        !variables.isLabelled[i] || variables.markers[i] != '' || variables.isPod ||
-          variables.templates[i].spec.?restartPolicy.orValue('Always') != 'Always' ||
-          own[0] == 'false' || own[2] == 'true' || own[3].startsWith('restart') || own[4] == 'true' ? [] :
-        [variables.templates[i].spec.?initContainers.orValue([]).map(c, !has(c.restartPolicy), string(c.name))].map(exiting, (
-          own[5].findAll(r'(?m)^[ \t]*[^\s#].*').filter(line, !(line.trim().split('/')[0] in exiting)) +
-          (own[0] == 'true' || own[3] != '' ? [] : own[6].findAll(r'(?m)^\s*[^\s#].*')) +
-          (own[1] == 'true' ? [] : variables.containers[i].map(c, !(c.name in exiting),
-            c.?env.orValue([]).map(e, e.?value.orValue('')).join('\n').findAll(r'vault:[\w~]\S*#').join('\n')))
-        ).join('\n').findAll(r'[\w.~/-]+/(creds|sts|issue|static-creds?)/[\w.-]+([\s#?"\x27]|$)').filter(path,
-          !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))[0])[0])
+      variables.lastingReferences.map(text, text.findAll(
+          r'[\w.~/-]+/((creds|sts|static-creds)/[\w.-]+([\s#?"\x27]|$)|issue/[\w.-]+\?|static-cred/)').filter(path,
+        !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))
   - name: credentialsEnd
     expression: |-
       variables.endingPaths.map(paths, size(paths) == 0 ? '' :
         'reads credentials that expire or rotate, and would keep running with the old ones. Give the pod template the ' +
-        'annotation pod.boostport.com/vault-on-change: restart. For a file that the application reads again, ' +
-        'pod.boostport.com/vault-keep: "true" is enough. If they may end, give it pod.boostport.com/vault-may-expire: "true"')
+        'annotation pod.boostport.com/vault-on-change: restart, which needs the strategy RollingUpdate. For a file that the ' +
+        'application reads again, pod.boostport.com/vault-keep: "true" is enough. If they may end, or are in a KV store, give it ' +
+        'pod.boostport.com/vault-may-expire: "true"')
 
   # The policy that refuses reports what only the new object has, if a user has written that. The other one reports the rest.
   - name: reported

@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use references::Source;
 use references::all_keys::{self, AllKeys, InvalidLine};
@@ -21,7 +22,7 @@ use crate::workloads::Name;
 use crate::written::Writer;
 
 /// `KubernetesVaultSecretOutdated` waits for this time.
-const LONG_REFRESH_INTERVAL_SECONDS: i64 = 1_800;
+const LONG_REFRESH_INTERVAL: Duration = Duration::from_secs(1_800);
 
 pub struct Pod {
     pub name: Name,
@@ -42,8 +43,8 @@ pub struct Pod {
     pub runs_to_completion: bool,
     /// The application gets a token, and may read any secret with it.
     pub has_only_token: bool,
-    /// The sidecar may not read a new version before the alert for it fires.
-    pub(crate) has_long_refresh_interval: bool,
+    /// How often the sidecar reads its secrets. It is `None` for the default.
+    pub refresh_interval: Option<Duration>,
     /// The spec shows no secret, but only a summary can rule one out.
     pub(crate) may_hide_secrets: bool,
     /// One of our containers has started again, and has then read the annotations as they were at that time.
@@ -154,7 +155,9 @@ impl Pod {
             disturbances: (statuses().fold(0, |sum, status| status.restart_count.saturating_add(sum)), refresh),
             runs_to_completion: matches!(object.spec.restart_policy.as_str(), "Never" | "OnFailure"),
             has_only_token: shows_no_secret && !may_hide_secrets,
-            has_long_refresh_interval: has_long_refresh_interval(&view),
+            refresh_interval: setting(&view, "SECRET_REFRESH_INTERVAL").and_then(|text| {
+                Some(Duration::from_secs(wire::duration::parse(&text).ok()?.as_secs().try_into().ok()?))
+            }),
             may_hide_secrets,
             has_restarted,
             unresolved,
@@ -184,6 +187,11 @@ impl Pod {
     /// Whether its init container has started after the time that the user has stated.
     pub fn has_started_after(&self, times: Times) -> bool {
         self.init_started_millis.zip(times.changed_seconds).is_some_and(|(started, changed)| started / 1_000 > changed)
+    }
+
+    /// The sidecar may not read a new version before the alert for it fires.
+    pub(crate) fn has_long_refresh_interval(&self) -> bool {
+        self.refresh_interval >= Some(LONG_REFRESH_INTERVAL)
     }
 
     pub fn has_sidecar(&self) -> bool {
@@ -321,12 +329,6 @@ fn wanted_keys(view: &PodView<'_>) -> Result<Vec<AllKeys>, InvalidLine> {
     }
 
     Ok(all)
-}
-
-fn has_long_refresh_interval(view: &PodView<'_>) -> bool {
-    let Some(text) = setting(view, "SECRET_REFRESH_INTERVAL") else { return false };
-
-    wire::duration::parse(&text).is_ok_and(|interval| interval.as_secs() >= LONG_REFRESH_INTERVAL_SECONDS)
 }
 
 fn unknown(detail: &str, advice: Advice) -> Evidence {

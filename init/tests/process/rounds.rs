@@ -9,7 +9,7 @@ use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use crate::objects::Objects;
 use crate::support::fake_vault::{Answer, LOOKUP, PREFLIGHT};
 use crate::support::harness::sandboxed_test;
-use crate::support::rig::{OFTEN, RESTART, Rig, USER, answer};
+use crate::support::rig::{ACCEPTED, OFTEN, RESTART, Rig, USER, answer};
 use crate::support::secrets::{CREDS, kv};
 
 const PATHS: usize = 20;
@@ -161,6 +161,7 @@ sandboxed_test!(responses_have_the_same_limit_as_in_a_new_pod, async {
 
     rig.set(1_000_000);
     keep.wait_for_log("the secrets have more than 8 MiB in all").await;
+    assert!(rig.controller.report(ACCEPTED).await.contains("failure=not-written"));
 });
 
 sandboxed_test!(read_counts_as_the_check_of_the_token, async {

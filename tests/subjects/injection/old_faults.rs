@@ -104,9 +104,14 @@ pub(super) fn faults() -> Vec<(Value, &'static str)> {
 }
 
 fn without_a_fault() -> Vec<Value> {
-    let labelled = |kind, options, value| workload(kind, &pod(options, with_env(&[("A", value)])));
+    let labelled = |kind, options: &[_], value| workload(kind, &pod(options, with_env(&[("A", value)])));
 
-    let mut with_migration = labelled("Deployment", &[("secret-env", "migrate/B=database/creds/web#username")], "a");
+    let only_for_migration = [
+        ("containers", "migrate"),
+        ("secret-env", "migrate/B=database/creds/web#username\nC=database/creds/web#username"),
+        ("secret-files", "db=database/creds/web format=json"),
+    ];
+    let mut with_migration = labelled("Deployment", &only_for_migration, "a");
     with_migration["spec"]["template"]["spec"]["initContainers"] =
         json!([{"name": "migrate", "image": "a", "env": [{"name": "A", "value": LEASED}]}]);
 
@@ -124,6 +129,7 @@ fn without_a_fault() -> Vec<Value> {
         labelled("Deployment", &[("keep", "true"), ("may-expire", "true")], LEASED),
         labelled("Deployment", &[("keep", "true"), ("secret-files", "db=database/creds/web format=json")], "a"),
         with_migration,
+        labelled("Deployment", &[], "vault:apps/issue/tracker#token"),
         labelled("Deployment", &[("secret-files", "# db=database/creds/web\na=secret/a#k")], "a"),
         labelled("Deployment", &[], "vault:secret/shop/creds/db#password"),
     ]

@@ -22,6 +22,9 @@ fn count(usual: usize) -> Result<usize> {
 fn server(kind: &str, name: &str, spec: Value) -> Value {
     let mut template = template(name, "approle", &["perl", "-MIO::Socket::INET", "-e", SERVER]);
     template["spec"]["containers"][0]["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 2});
+    // Without this probe, the pod of a user's release would get minutes to start.
+    template["spec"]["containers"][0]["startupProbe"] =
+        json!({"exec": {"command": ["true"]}, "periodSeconds": 2, "failureThreshold": 5});
 
     workload(kind, &template, spec)
 }

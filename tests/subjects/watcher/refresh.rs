@@ -156,6 +156,12 @@ async fn needs_its_admission_policy(bed: &Testbed, shell: &Shell) -> Result<()> 
 
     let as_watcher = format!("--as=system:serviceaccount:kubernetes-vault:{NAME} -n {NAMESPACE}");
     shell.one(&format!("until kubectl {as_watcher} label pods -l app=file a=b --dry-run=server; do :; done")).await?;
+    // Its last test of the policy would serve for a minute.
+    let watcher = format!("-l app.kubernetes.io/name={NAME}");
+    let restart = format!(
+        "kubectl -n kubernetes-vault delete pod {watcher} && kubectl -n kubernetes-vault rollout status deployment/{NAME}"
+    );
+    shell.one(&restart).await?;
     shell.one(&format!("vault kv put {SECRET}/other password=second")).await?;
 
     wait_for_metric(&address(bed).await?, &[r#"result="refused""#], 1.0).await?;

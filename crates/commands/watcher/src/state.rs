@@ -11,7 +11,7 @@ use verdicts::{Answer, Answers, Pod, Selection};
 use super::entry::{Entry, LogRead};
 use super::patches::{Attempt, Outcome};
 use super::rollouts;
-use super::vault_schedule::{RefreshInterval, VaultSchedule};
+use super::vault_schedule::{RefreshInterval, VaultSchedule, share_of_pod};
 use super::wakeup::Wakeup;
 
 /// A quiet watch and the check of the token each give a sign every 30 s.
@@ -263,12 +263,12 @@ impl State {
         if std::mem::take(&mut self.has_new_sources) {
             let mut all = Vec::new();
             for (name, namespace) in &self.namespaces {
-                for Entry { sources, .. } in namespace.pods.values() {
+                for Entry { pod, sources, .. } in namespace.pods.values() {
                     let refreshed = sources.values().filter(|is_refreshed| **is_refreshed).count();
-                    let share = |is_refreshed| if is_refreshed { 1.0 / refreshed as f64 } else { 0.0 };
-                    all.extend(
-                        sources.iter().map(|(source, is_refreshed)| (name.as_str(), source, share(*is_refreshed))),
-                    );
+                    let share = share_of_pod(pod.refresh_interval, refreshed);
+                    let with_share =
+                        |(source, is_refreshed): (_, &bool)| (name.as_str(), source, is_refreshed.then_some(share));
+                    all.extend(sources.iter().map(with_share));
                 }
             }
             self.vault_schedule.set(all.into_iter(), now);

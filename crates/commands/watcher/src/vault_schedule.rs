@@ -44,8 +44,8 @@ pub(super) struct VaultSchedule {
 }
 
 struct History {
-    /// The pods that a refresh would update. One with several such paths counts for each only in part.
-    pods: f64,
+    /// The sum of [`share_of_pod`] for the pods that a refresh would update. It is `None` if there is no such pod.
+    pods: Option<f64>,
     wanted_at: Instant,
     asked_at: Option<Instant>,
     /// It replaces the usual interval after the last answer.
@@ -56,18 +56,27 @@ struct History {
     may_be_old: bool,
 }
 
+/// The lookup that a sidecar saves must serve all of its `paths`. One that reads less often still needs its lookups.
+pub(super) fn share_of_pod(refresh_interval: Option<Duration>, paths: usize) -> f64 {
+    if refresh_interval > Some(SAVED_LOOKUP_INTERVAL) { 0.0 } else { 1.0 / paths.max(1) as f64 }
+}
+
+fn add(sum: &mut Option<f64>, share: Option<f64>) {
+    *sum = sum.iter().copied().chain(share).reduce(|sum, share| sum + share);
+}
+
 impl VaultSchedule {
     pub(super) fn new(refresh_interval: Option<RefreshInterval>) -> Self {
         Self { refresh_interval, by_namespace: BTreeMap::new(), histories: BTreeMap::new() }
     }
 
     /// Takes all sources of all pods, each with its namespace and with what its pod adds to [`History::pods`].
-    pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, f64)>, now: Instant) {
-        let mut wanted: BTreeMap<&str, BTreeMap<&Source, f64>> = BTreeMap::new();
+    pub(super) fn set<'a>(&mut self, all: impl Iterator<Item = (&'a str, &'a Source, Option<f64>)>, now: Instant) {
+        let mut wanted: BTreeMap<&str, BTreeMap<&Source, Option<f64>>> = BTreeMap::new();
         for (namespace, source, share) in all {
             let sources = wanted.entry(namespace).or_default();
             if sources.len() < PATHS_PER_NAMESPACE_MAX || sources.contains_key(source) {
-                *sources.entry(source).or_default() += share;
+                add(sources.entry(source).or_default(), share);
             }
         }
 
@@ -78,8 +87,8 @@ impl VaultSchedule {
             let own = self.by_namespace.entry(namespace.to_owned()).or_default();
             for (source, pods) in sources {
                 own.insert(source.clone());
-                let first = || History { pods: 0.0, ..earlier.remove(source).unwrap_or(History::new(now)) };
-                self.histories.entry(source.clone()).or_insert_with(first).pods += pods;
+                let first = || History { pods: None, ..earlier.remove(source).unwrap_or(History::new(now)) };
+                add(&mut self.histories.entry(source.clone()).or_insert_with(first).pods, pods);
             }
         }
     }
@@ -101,11 +110,11 @@ impl VaultSchedule {
     fn first_of_each_namespace(&self) -> impl Iterator<Item = (Instant, &Source)> {
         let due_at = |source| {
             let history = &self.histories[source];
-            history.due_at(match self.refresh_interval.filter(|_| history.pods > 0.0) {
+            history.due_at(match self.refresh_interval.zip(history.pods) {
                 None => LONG_INTERVAL,
-                Some(RefreshInterval::Fixed(interval)) => interval,
-                Some(RefreshInterval::Auto) => {
-                    SAVED_LOOKUP_INTERVAL.div_f64(history.pods).clamp(AUTO_INTERVAL_MIN, LONG_INTERVAL)
+                Some((RefreshInterval::Fixed(interval), _)) => interval,
+                Some((RefreshInterval::Auto, pods)) => {
+                    SAVED_LOOKUP_INTERVAL.div_f64(pods.max(1.0)).clamp(AUTO_INTERVAL_MIN, LONG_INTERVAL)
                 }
             })
         };
@@ -162,7 +171,7 @@ impl VaultSchedule {
 
 impl History {
     fn new(wanted_at: Instant) -> Self {
-        Self { pods: 0.0, wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
+        Self { pods: None, wanted_at, asked_at: None, pause: None, refusals: 0, may_be_old: false }
     }
 
     fn due_at(&self, usual_interval: Duration) -> Instant {

@@ -18,7 +18,6 @@ use serde_json::{Value, json};
 
 use super::access::{AccessError, answered};
 use super::slim_pod::SlimPod;
-use super::unserved::pod_api;
 use delivery::ports::Workloads;
 use domain::ids::{PodRef, Timestamp};
 use domain::pod::Pod;
@@ -65,8 +64,12 @@ impl KubeWorkloads {
         Ok(json!(object))
     }
 
+    /// The library's type for a pod would drop the fields of newer Kubernetes versions, such as `restartPolicyRules`.
     async fn pods(&self, namespace: &str, params: &ListParams) -> Result<Value, AccessError> {
-        Ok(json!(answered(pod_api(&self.client, Some(namespace)).list(params)).await?))
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "Pod"));
+        let api = Api::<DynamicObject>::namespaced_with(self.client.clone(), namespace, &resource);
+
+        Ok(json!(answered(api.list(params)).await?))
     }
 
     /// The Deployment or Rollout of a ReplicaSet. Any other owner is the workload itself.

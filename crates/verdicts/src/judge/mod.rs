@@ -334,7 +334,7 @@ impl SourceInPod<'_> {
 
     fn of_other_version(&self, detail: String, advice: Advice) -> Verdict {
         // The sidecar will soon know whether a value differs. A new label would then restart the alert's wait.
-        if advice != Advice::Restart && !self.pod.has_long_refresh_interval {
+        if advice != Advice::Restart && !self.pod.has_long_refresh_interval() {
             return Verdict::new(State::Outdated, detail, advice);
         }
 

@@ -236,7 +236,7 @@ impl SecretDriver {
         let shared = Arc::clone(&self.shared);
         let source = read.source;
         self.requests.spawn(Box::pin(async move {
-            let failed = |answer| Completed::Other(SecretEvent::Read(source, Outcome::Failed(answer)));
+            let failed = |outcome| Completed::Other(SecretEvent::Read(source, outcome));
             shared.read(read, request).await.unwrap_or_else(failed)
         }));
     }

@@ -12,7 +12,7 @@ use wire::refused_value::RefusedValue;
 use super::histories::Histories;
 use super::revocations::Check;
 use super::round::Round;
-use super::schedule::{SecretEvent, SourceId};
+use super::schedule::{Outcome, SecretEvent, SourceId};
 use super::writes::{Change, Writes, Written};
 use crate::keep::on_change::application::Observation;
 use crate::keep::token::requests::{TokenRequest, classify};
@@ -83,7 +83,7 @@ pub(super) enum Completed {
 }
 
 impl Shared {
-    pub(super) async fn read(&self, read: Read, mut request: TokenRequest) -> Result<Completed, Answer> {
+    pub(super) async fn read(&self, read: Read, mut request: TokenRequest) -> Result<Completed, Outcome> {
         let id = read.source;
         let asked_at = Instant::now();
         let turn = if read.expires { None } else { self.turns.acquire().await.ok() };
@@ -134,9 +134,10 @@ impl Shared {
         })
     }
 
-    async fn ask_vault(&self, id: SourceId, request: &TokenRequest) -> Result<(Values, Lifetime), Answer> {
+    async fn ask_vault(&self, id: SourceId, request: &TokenRequest) -> Result<(Values, Lifetime), Outcome> {
         let source = &self.plan.sources[id];
-        let mut vault = request.vault().map_err(|error| failed(&format!("read {source}"), &error, ""))?;
+        let mut vault =
+            request.vault().map_err(|error| Outcome::Failed(failed(&format!("read {source}"), &error, "")))?;
         let token = &request.token.0;
 
         self.set_response(id, Reservation::default());
@@ -145,7 +146,11 @@ impl Shared {
         let (mut values, lifetime, reservation) = read.map_err(|error| {
             log::error(&format!("{} The last files stay.", error.text));
             self.tell_writer(id, &error);
-            error.vault.as_ref().map_or(Answer::Refused, classify)
+            match error.is_over_budget {
+                // Vault is not to blame.
+                true => Outcome::Unwritable(Lifetime::Static),
+                false => Outcome::Failed(error.vault.as_ref().map_or(Answer::Refused, classify)),
+            }
         })?;
         self.set_response(id, reservation);
 

@@ -30,7 +30,7 @@ pub(crate) struct ReadError {
     /// Vault did not accept the token at all. A standby may not have replicated the login yet.
     pub(super) is_token_refused: bool,
     /// The response was cut off, because all responses together are too large.
-    pub(super) is_over_budget: bool,
+    pub(crate) is_over_budget: bool,
 }
 
 impl ReadError {

@@ -19,10 +19,14 @@ pub(super) struct Ending {
 impl Ending {
     pub(super) fn of(source: &Source, variable: Option<&str>) -> Option<Self> {
         let parts = Vec::from_iter(source.path.split('/'));
-        let ends = matches!(
-            parts.as_slice(),
-            [mount, .., "creds" | "sts" | "issue" | "static-cred" | "static-creds", _] if !["~", "secret", "kv"].contains(mount)
-        );
+        let ends = match parts.as_slice() {
+            ["~" | "secret" | "kv", ..] => false,
+            [_, .., "creds" | "sts" | "static-creds", _] => true,
+            // A KV secret may be about an issue too. A certificate has parameters, such as its name.
+            [_, .., "issue", _] => !source.parameters.is_empty(),
+            // The roles of LDAP can be in directories.
+            _ => source.path.contains("/static-cred/"),
+        };
 
         (ends && !source.path.contains("/data/"))
             .then(|| Self { source: source.clone(), variable: variable.map(str::to_owned) })
@@ -34,7 +38,11 @@ impl PodCheck<'_, '_> {
         let pod = &self.pod;
         let is_template = !pod.path.is_empty() && pod.origin != Origin::Operator && pod.init_container.is_none();
         let keeps_running = pod.node.text_at(&["spec", "restartPolicy"]).is_none_or(|policy| policy == "Always");
-        let has_decided = pod.option("on-change").is_some_and(|value| value.starts_with("restart"))
+        let strategy = |field| self.object.node.text_at(&["spec", field, "type"]);
+        let can_roll = !matches!(strategy("strategy").or(strategy("updateStrategy")), Some("Recreate" | "OnDelete"));
+        let has_decided = pod
+            .option("on-change")
+            .is_some_and(|value| value == "restart-containers" || value == "restart" && can_roll)
             || pod.option("keep") == Some("false")
             || ["may-expire", "readiness"].iter().any(|name| pod.option(name) == Some("true"))
             || pod.ignores_references()
@@ -47,14 +55,16 @@ impl PodCheck<'_, '_> {
             let mut containers = pod.node.items_at(&["spec", "initContainers"]).iter();
             containers.any(|one| one.text_at(&["name"]) == Some(name) && one.at(&["restartPolicy"]).is_none())
         };
+        let only_exiting = pod.option("containers").is_some_and(|names| names.split(',').map(str::trim).all(exits));
         let gets_old = |ending: &&Ending| match &ending.variable {
-            Some(variable) => !variable.split_once('/').is_some_and(|(container, _)| exits(container)),
-            None => !pod.has_keep(),
+            Some(variable) => !variable.split_once('/').map_or(only_exiting, |(container, _)| exits(container)),
+            None => !only_exiting && !pod.has_keep(),
         };
 
         let mut ending = self.ending.iter().filter(|one| !store.is_some_and(|store| store.contains(&one.source)));
         if let Some(first) = ending.find(gets_old) {
-            self.change.needs_restart = true;
+            // Only the user can give up a reload, or change the strategy.
+            self.change.needs_restart = can_roll && pod.option("on-change").is_none();
             self.results.findings.add(pod.location(self.object), message::credentials_end(&first.source));
         }
     }

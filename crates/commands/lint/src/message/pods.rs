@@ -154,9 +154,10 @@ pub(crate) fn too_many_copied_files() -> Message {
 pub(crate) fn credentials_end(path: &dyn Display) -> Message {
     let cause =
         format!("The credentials from {path} expire or rotate, and the pod would keep running with the old ones.");
-    let remedy = "Give the pod template the annotation pod.boostport.com/vault-on-change: restart. lint --fix does that. \
-                  For a file that the application reads again, vault-keep: \"true\" is enough. If they may end, set \
-                  vault-may-expire: \"true\". If the path is in the installation's KV store, add --store MOUNT to this command.";
+    let remedy = "Give the pod template the annotation pod.boostport.com/vault-on-change: restart, as lint --fix does. \
+                  That needs the strategy RollingUpdate. For a file that the application reads again, vault-keep: \"true\" \
+                  is enough. If they may end, set vault-may-expire: \"true\". If the path is in the installation's KV \
+                  store, add --store MOUNT to this command.";
 
     error("refused-pod", cause, remedy)
 }

@@ -4,7 +4,7 @@ use super::limits::secret_with;
 use super::*;
 
 const PATHS: [&str; 4] =
-    ["database/creds/web", "database/static-creds/web", "ldap/static-cred/web", "pki/issue/web?common_name=a"];
+    ["database/creds/web", "database/static-creds/web", "ldap/static-cred/team/web", "pki/issue/web?common_name=a"];
 
 #[test]
 fn variable_needs_a_restart_and_a_file_needs_the_sidecar() {
@@ -26,12 +26,19 @@ fn variable_needs_a_restart_and_a_file_needs_the_sidecar() {
         }
     }
 
-    assert_eq!(codes(&[labelled(with_variable("vault:secret/creds/web#k"), &[])]), NONE);
+    for reference in ["vault:secret/creds/web#k", "vault:apps/issue/tracker#k"] {
+        assert_eq!(codes(&[labelled(with_variable(reference), &[])]), NONE);
+    }
 }
 
 #[test]
 fn init_container_ends_before_its_credentials() {
-    let mut workload = labelled(with_variable("text"), &[]);
+    let options = [
+        ("containers", "migrate"),
+        ("secret-files", "a=database/creds/web#k"),
+        ("secret-env", "B=database/creds/web#k"),
+    ];
+    let mut workload = labelled(with_variable("text"), &options);
     workload["spec"]["template"]["spec"]["initContainers"] =
         json!([{"name": "migrate", "env": [{"name": "A", "value": "vault:database/creds/web#k"}]}]);
 
@@ -47,4 +54,19 @@ fn lease_in_a_secret_is_found_and_fixed() {
 
     let output = run(&[], fixed.replace("vault-on-change", "vault-refresh"));
     assert!(output.code == 1 && output.out.contains("expire or rotate"), "{}", *output.out);
+}
+
+#[test]
+fn fix_leaves_a_reload_and_a_strategy_to_the_user() {
+    let leased = |options| labelled(with_variable("vault:database/creds/web#k"), options);
+    let recreated = |options| {
+        let mut workload = leased(options);
+        workload["spec"]["strategy"] = json!({"type": "Recreate"});
+        workload
+    };
+
+    let reload = [("on-change", "http://127.0.0.1:80/"), ("secret-files", "a=secret/a#k")];
+    for workload in [leased(&reload), recreated(&[]), recreated(&[("on-change", "restart")])] {
+        assert_eq!(run(&["--fix", "--approle", "shop.web"], stream(&[workload])).code, 1);
+    }
 }

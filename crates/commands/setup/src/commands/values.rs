@@ -51,12 +51,14 @@ pub(super) fn draft(
     };
 
     let pki = pki_mount(flags, exists, seen)?;
-    let mut sections = chosen(source, controller, seen, !is_complete && draft.values.get("watcher").is_none());
+    let has_release =
+        !is_complete && exists && !release::of_installation(seen, &flags.name, &controller.service)?.is_empty();
+    let is_new = !is_complete && !has_release && draft.values.get("watcher").is_none();
+    let mut sections = chosen(source, controller, seen, is_new);
     if let Some(pki) = pki.as_ref().filter(|_| is_complete || draft.values.get("vault").is_some()) {
         sections.push(yaml(&json!({"vault": {"pkiMount": pki}})));
     }
     if !is_complete {
-        let has_release = exists && !release::of_installation(seen, &flags.name, &controller.service)?.is_empty();
         if has_release && flags.has_jwt_mount() {
             notes.push(
                 "This cluster has a release that Helm does not know. Add its values to the file, or they are lost."

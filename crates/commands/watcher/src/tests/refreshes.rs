@@ -1,6 +1,7 @@
 //! Which pods of a workload get a patch, and how often Vault is asked with the interval `auto`.
 
 use super::*;
+use crate::vault_schedule::share_of_pod;
 
 fn with_three_replicas() -> World {
     let mut world = World::new(true);
@@ -73,4 +74,12 @@ fn shared_path_gets_the_requests_that_its_sidecars_save() {
 
         assert_eq!(count(&world.requests, 100, "kv/shared"), requests, "{pods} pods");
     }
+}
+
+#[test]
+fn sidecar_that_reads_seldom_saves_no_request() {
+    let shares =
+        [None, Some(300), Some(301)].map(|seconds| share_of_pod(seconds.map(Duration::from_secs), 2).to_string());
+
+    assert_eq!(shares, ["0.5", "0.5", "0"]);
 }

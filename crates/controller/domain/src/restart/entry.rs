@@ -66,6 +66,8 @@ pub(super) struct Entry {
     pub(super) read_at: Option<Timestamp>,
     /// Of the rollout that is under way.
     progress: Option<Progress>,
+    /// When a read has last shown the end of a rollout.
+    pub(super) rolled_out_at: Timestamp,
     /// By this leader. The newest first, and at most [`OFTEN`].
     restarts: Vec<Timestamp>,
     pace: Pace,
@@ -164,7 +166,9 @@ impl Entry {
     fn follow_rollout(&mut self, workload: &Workload, now: Timestamp) {
         let status = workload.status;
         if !status.is_rolling_out(workload.is_ordered) {
-            self.progress = None;
+            if self.progress.take().is_some() {
+                self.rolled_out_at = now;
+            }
             self.place_until = now;
             return;
         }
@@ -260,7 +264,9 @@ impl Entry {
         if let Some(start) = request.in_place.filter(|_| holds_up_rollout && !request.is_ready) {
             // The release of a user may need longer than the pods before it.
             let usual = self.start_time.filter(|usual| is_own_rollout || *usual > start.allowed);
-            let fails_at = start.fails_at(usual.unwrap_or(start.allowed)).max(request.since.plus(START_TIME));
+            let fails_at = start
+                .fails_at(usual.unwrap_or(start.allowed))
+                .max(request.since.max(start.unready_since).plus(START_TIME));
 
             if now < fails_at.plus(IN_PLACE_MAX) {
                 return if now < fails_at { RestartState::TooSoon } else { RestartState::InPlace };

@@ -176,9 +176,11 @@ impl Scheduler {
 
     /// Whether the workload and the pod were both read so recently that a restart need not read them again.
     pub fn is_fresh(&self, request: &Request, now: Timestamp) -> bool {
-        let of_workload = self.entries.get(&request.owner).and_then(|entry| entry.read_at);
+        let Some(entry) = self.entries.get(&request.owner) else { return false };
 
-        of_workload.is_some_and(|at| now < at.min(request.read_at).plus(FRESH))
+        // A rollout that has ended since the read of the pod may have replaced it.
+        entry.rolled_out_at < request.read_at
+            && entry.read_at.is_some_and(|at| now < at.min(request.read_at).plus(FRESH))
     }
 
     /// The workload to patch, if its last read allows the restart.

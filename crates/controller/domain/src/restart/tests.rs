@@ -260,13 +260,25 @@ fn new_leader_waits_only_for_the_sake_of_places() {
 
 #[test]
 fn wait_before_a_restart_in_place_doubles_and_ends() {
-    for (restarts, due) in [(0, 50), (1, 100), (3, 400), (40, 3_200)] {
-        let start = LastStart { at: at(0), restarts, allowed: Duration::from_secs(10) };
+    for (restarts, unready, due) in [(0, 0, 50), (1, 0, 100), (3, 0, 400), (40, 0, 3_200), (0, 900, 930)] {
+        let start = LastStart { at: at(0), unready_since: at(unready), restarts, allowed: Duration::from_secs(10) };
         let pod = Request { is_ready: false, in_place: Some(start), ..request("a", "web", None) };
         let scheduler = scheduler([Workload { is_ordered: true, ..workload(&pod, None, 0) }]);
 
         let states = [due - 1, due, due + 180].map(|now| scheduler.state(&pod, at(now)));
         assert_eq!(states, [RestartState::TooSoon, RestartState::InPlace, RestartState::Blocked(Obstacle::Unready)]);
+    }
+}
+
+#[test]
+fn pod_is_read_again_after_the_end_of_a_rollout() {
+    let pod = Request { read_at: at(10), ..request("a", "web", None) };
+
+    for (old_pods, is_fresh) in [(0, [true, false]), (1, [false, false])] {
+        let mut scheduler = scheduler([workload(&pod, None, old_pods)]);
+        scheduler.on_read(&pod.owner, Ok(workload(&pod, None, 0)), at(11));
+
+        assert_eq!([11, 12].map(|now| scheduler.is_fresh(&pod, at(now))), is_fresh);
     }
 }
 

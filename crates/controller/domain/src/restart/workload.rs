@@ -71,7 +71,10 @@ pub struct Origin {
 /// The last start of a pod's containers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastStart {
+    /// The end of its last init container, or else the start of its sidecar.
     pub at: Timestamp,
+    /// It is of no use while the pod is ready.
+    pub unready_since: Timestamp,
     /// How often they were restarted before.
     pub restarts: u32,
     /// The pod's spec allows a start this much time.

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::argo_rollout;
 use super::fields::{is_name, number, text, time};
+use domain::ids::Timestamp;
 use domain::restart::{
     LastStart, ON_CHANGE_ANNOTATION, Obstacle, Origin, Owner, OwnerKind, RESTARTED_AT_ANNOTATION, Status, Workload,
 };
@@ -16,6 +17,9 @@ const START_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// An init container has no probes, and may be a long migration. With this, it runs until its rollout counts as stuck.
 const INIT_CONTAINER_TIME: Duration = Duration::from_secs(300);
+
+/// Only a startup probe says how long a container may need. Any other one may run a migration at its start.
+const UNSTATED_START_TIME: Duration = Duration::from_secs(120);
 
 pub(super) fn origin(namespace: &str, pod: &Value) -> Origin {
     let metadata = &pod["metadata"];
@@ -51,10 +55,24 @@ fn last_start(pod: &Value) -> Option<LastStart> {
         status["state"]["running"].is_null() || items(&pod["spec"]["initContainers"]).any(is_sidecar)
     });
 
+    let time_at = |field: &Value| text(field).and_then(time);
+    let ends =
+        items(&pod["status"]["initContainerStatuses"]).map(|one| time_at(&one["state"]["terminated"]["finishedAt"]));
+    let started = time_at(&status["state"]["running"]["startedAt"])?;
+
     Some(LastStart {
-        at: text(&status["state"]["running"]["startedAt"]).and_then(time)?,
+        at: ends.flatten().fold(started, Timestamp::max),
+        unready_since: condition(pod, "Ready")
+            .and_then(|ready| time_at(&ready["lastTransitionTime"]))
+            .unwrap_or(started),
         restarts: number(&status["restartCount"]).try_into().unwrap_or(u32::MAX),
-        allowed: if has_started { allowed_by_probes(pod) } else { INIT_CONTAINER_TIME },
+        allowed: match has_started {
+            false => INIT_CONTAINER_TIME,
+            true if items(&pod["spec"]["containers"]).all(|one| one["startupProbe"].is_object()) => {
+                allowed_by_probes(pod)
+            }
+            true => allowed_by_probes(pod).max(UNSTATED_START_TIME),
+        },
     })
 }
 

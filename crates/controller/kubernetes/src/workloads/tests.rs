@@ -45,23 +45,30 @@ fn only_a_ready_pod_has_a_start_time() {
     }
 }
 
-#[test]
-fn only_a_running_sidecar_with_the_rule_restarts_in_place() {
+#[tokio::test]
+async fn only_a_running_sidecar_with_the_rule_restarts_in_place() {
     let sidecar = |action: &str| json!({"name": "keep", "args": ["keep"], "restartPolicy": "Always", "restartPolicyRules": [{"action": action}]});
-    let running = json!({"running": {"startedAt": "2027-01-01T00:00:00Z"}});
+    let running = json!({"running": {"startedAt": "1970-01-01T00:00:00Z"}});
+    let finished = json!({"terminated": {"exitCode": 0, "finishedAt": "1970-01-01T00:03:20Z"}});
 
     for (action, of_sidecar, of_migration, allowed) in [
-        ("RestartAllContainers", &running, &Value::Null, Some(5)),
-        ("RestartAllContainers", &running, &running, Some(300)),
+        ("RestartAllContainers", &running, &finished, Some((200, 120))),
+        ("RestartAllContainers", &running, &running, Some((0, 300))),
         ("RestartAllContainers", &Value::Null, &Value::Null, None),
         ("Restart", &running, &Value::Null, None),
     ] {
         let pod = json!({
-            "spec": {"initContainers": [sidecar(action), {"name": "migrate"}], "containers": [{"readinessProbe": {"periodSeconds": 5}}]},
+            "metadata": {"namespace": "shop", "name": "a", "uid": "uid"},
+            "spec": {"initContainers": [sidecar(action), {"name": "migrate"}], "containers": [{"name": "a", "readinessProbe": {"periodSeconds": 5}}]},
             "status": {"initContainerStatuses": [{"name": "keep", "state": of_sidecar}, {"name": "migrate", "state": of_migration}]},
         });
 
-        assert_eq!(decode::origin("shop", &pod).in_place.map(|start| start.allowed.as_secs()), allowed);
+        let api = FakeApi::new([], Answer::Json(200, json!({"metadata": {}, "items": [pod]})));
+        let wanted = PodRef { namespace: "shop".into(), name: "a".into(), uid: "uid".into() };
+        let (_, origin) =
+            KubeWorkloads::new(api.client(), RestartLimits::default()).origin(&wanted).await.unwrap().unwrap();
+
+        assert_eq!(origin.in_place.map(|start| (start.at.0 / 1_000, start.allowed.as_secs())), allowed);
     }
 }
 

@@ -82,7 +82,12 @@ impl Workloads for Api {
                 if application.spec.kind == Kind::Deployment { OwnerKind::Deployment } else { OwnerKind::StatefulSet };
             let name: Arc<str> = index.to_string().into();
             let start_time = Duration::from_secs(application.spec.start_seconds);
-            let start = LastStart { at: found.started, restarts: found.restarts, allowed: start_time };
+            let start = LastStart {
+                at: found.started,
+                unready_since: found.started,
+                restarts: found.restarts,
+                allowed: start_time,
+            };
 
             let origin = Origin {
                 owner: Ok(Owner { namespace: pod.namespace.clone(), kind, uid: name.clone(), name }),
