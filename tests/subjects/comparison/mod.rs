@@ -59,8 +59,13 @@ fn workloads(profile: Profile, seed: u64) -> Vec<Workload> {
 
 fn has_each_annotation() -> Result<()> {
     let all: Vec<Workload> = Profile::ALL.into_iter().flat_map(|profile| workloads(profile, SEED)).collect();
-    // The policy writes the first two, and the third changes nothing in a pod.
-    let left_out = [ESCAPED_ANNOTATION, ERROR_ANNOTATION, "pod.boostport.com/vault-all-keys"];
+    // The policy writes the first two, and the others change nothing in a pod.
+    let left_out = [
+        ESCAPED_ANNOTATION,
+        ERROR_ANNOTATION,
+        "pod.boostport.com/vault-all-keys",
+        "pod.boostport.com/vault-may-expire",
+    ];
 
     for name in POLICY_ANNOTATIONS.into_iter().filter(|name| !left_out.contains(name)) {
         let is_used = all.iter().any(|workload| workload.pod["metadata"]["annotations"][name].is_string());

@@ -26,7 +26,7 @@ pub const ESCAPED_ANNOTATION: &str = "pod.boostport.com/vault-escaped";
 pub const ERROR_ANNOTATION: &str = "pod.boostport.com/vault-error";
 
 /// They have the prefix of the controller's annotations, but are not misspellings of them.
-pub const POLICY_ANNOTATIONS: [&str; 21] = [
+pub const POLICY_ANNOTATIONS: [&str; 22] = [
     ACCOUNT_ROLE_LABEL,
     ON_CHANGE_ANNOTATION,
     "pod.boostport.com/vault-resolve",
@@ -36,6 +36,7 @@ pub const POLICY_ANNOTATIONS: [&str; 21] = [
     "pod.boostport.com/vault-secrets-path",
     "pod.boostport.com/vault-secret-files",
     "pod.boostport.com/vault-keep",
+    "pod.boostport.com/vault-may-expire",
     "pod.boostport.com/vault-readiness",
     "pod.boostport.com/vault-containers",
     "pod.boostport.com/vault-credentials",
