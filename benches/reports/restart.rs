@@ -19,7 +19,6 @@ use crate::helpers::rig::Rig;
 pub(super) const USER: &str = "bench-reports";
 /// The first address of this section's pods.
 pub(super) const ADDRESSES: u16 = 10_000;
-/// Their rollouts never finish, so they must fit into `restarts.inFlight`.
 const DEPLOYMENTS: u16 = 5;
 const POLL: Duration = Duration::from_millis(5);
 const LIMIT: Duration = Duration::from_secs(60);

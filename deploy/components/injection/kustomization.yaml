@@ -118,6 +118,10 @@ patches:
     patch: |
       - {op: test, value: a, path: "/vault-literal-env must be true or false"}
   - target:
+      annotationSelector: vault-pending, pod.boostport.com/vault-may-expire, pod.boostport.com/vault-may-expire notin (true, false)
+    patch: |
+      - {op: test, value: a, path: "/vault-may-expire must be true or false"}
+  - target:
       annotationSelector: vault-pending, pod.boostport.com/vault-keep, pod.boostport.com/vault-keep notin (true, false)
     patch: |
       - {op: test, value: a, path: "/vault-keep must be true or false"}

@@ -14,8 +14,9 @@ use crate::rotation::cache::Cache;
 use crate::rotation::database::{Answers, SHORTEST_MAX_TTL, TTL, application, call_forever, kill_leader};
 use crate::rotation::{SECRET, apply, list, readiness, template, wait_for_event, with_installation, workload};
 
-pub(super) const ENABLE: &str =
-    "helm upgrade kubernetes-vault $chart -n kubernetes-vault --reuse-values --wait --set restarts.rollouts=true";
+/// The cases follow the remedies for pods that cannot restart in place.
+pub(super) const ENABLE: &str = "helm upgrade kubernetes-vault $chart -n kubernetes-vault --reuse-values --wait \
+    --set restarts.rollouts=true,restarts.inPlace=false";
 pub(super) const GET: &str = "kubectl -n rotation get rollouts";
 
 pub(super) fn rollout(template: &Value, replicas: usize, strategy: &Value) -> Value {

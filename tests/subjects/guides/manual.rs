@@ -354,7 +354,10 @@ async fn certificate(bed: &Testbed, shell: &Shell) -> Result<()> {
         vault write pki/roles/web allow_any_name=true key_type=ec ttl=1h";
     shell.one(pki).await?;
 
-    let annotations = json!({"pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls"});
+    let annotations = json!({
+        "pod.boostport.com/vault-keep": "true",
+        "pod.boostport.com/vault-secret-files": "tls/=pki/issue/web?common_name=web format=tls",
+    });
     deploy(bed, "secret", &annotations, "head -qn 1 /vault/secrets/tls/tls.crt /vault/secrets/tls/tls.key").await?;
     wait_for_log(shell, "BEGIN CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY").await
 }

@@ -34,8 +34,8 @@ pub(super) fn agree() -> Result<()> {
         r"(?:variables\.options(?:\[\?'|\.\?)|\n *: name == '|annotations\['pod.boostport.com/vault-)([a-z-]+)",
     )?;
     used.extend(LOGINS.map(String::from));
-    // It changes nothing in the pod.
-    used.insert(references::all_keys::NAME.to_owned());
+    // These change nothing in the pod.
+    used.extend([references::all_keys::NAME, "may-expire"].map(String::from));
 
     let component = read("deploy/components/injection/kustomization.yaml")?;
     let mut selected = names(&component, r"pod\.boostport\.com/vault-([a-z-]+)")?;

@@ -58,8 +58,13 @@ pub(super) async fn remedies(bed: &Testbed) -> Result<()> {
         let restarted = "--for=jsonpath={.status.containerStatuses[0].restartCount}=1";
         shell.one(&format!("kubectl -n rotation wait pod/in-place '{restarted}' --timeout=100s")).await?;
 
-        let printed = shell.one("kubernetes-vault secrets -n rotation --prove --wait 100s").await?;
-        ensure!(printed.contains("Pod/in-place") && printed.contains("get only a token"), "{printed}");
+        let prove = "kubernetes-vault secrets -n rotation --prove";
+        let printed = shell.one(&format!("! {prove}")).await?;
+        ensure!(printed.contains("get only a token"), "{printed}");
+
+        bed.kubectl(&["-n", NAMESPACE, "delete", "pod", "token"]).await?;
+        let printed = shell.one(&format!("{prove} --wait 100s")).await?;
+        ensure!(printed.contains("Pod/in-place"), "{printed}");
         Ok(())
     })
     .await

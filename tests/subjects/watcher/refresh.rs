@@ -186,7 +186,8 @@ async fn user_can_ask_once(bed: &Testbed, shell: &Shell) -> Result<()> {
     let printed = shell.one(&format!("{secrets} secret/typo; test $? = 3")).await?;
     ensure!(printed.contains("No pod is selected"), "{printed}");
 
-    let printed = shell.one(&secrets).await?;
+    // The pod without a sidecar cannot be asked.
+    let printed = shell.one(&format!("{secrets}; test $? = 3")).await?;
     ensure!(printed.contains("selected pods (6)") && !annotations(bed).await?.contains_key("no-sidecar"), "{printed}");
     Ok(())
 }

@@ -91,10 +91,8 @@ impl Report {
         let names = self.unchecked.iter().map(|Name { namespace, kind, name }| format!("  {namespace}/{kind}/{name}"));
         let scope = if flags.all_namespaces { "-A".to_owned() } else { format!("-n {}", first.namespace) };
 
-        let mut text = wrap(
-            "",
-            "These workloads lack the label, so they get no value from Vault. A reference in their Secrets or ConfigMaps would stay text.",
-        );
+        let mut text =
+            wrap("", "These workloads lack the label, so a reference in their Secrets or ConfigMaps would stay text.");
         text.extend(names.map(|line| printable(&line) + "\n"));
         Some(text + &format!("To check them, run: kubernetes-vault lint --cluster {scope}\n"))
     }
