@@ -112,7 +112,11 @@ fn ensure_same_installation(before: &Objects, after: &Objects) -> Result<()> {
     };
 
     for (name, old) in before {
-        let expected = view(old)?;
+        let mut expected = view(old)?;
+        // The changelog has the step for those who want to keep this former default.
+        if let Some(restarts) = expected.pointer_mut("/0/restarts").and_then(Value::as_object_mut) {
+            restarts.retain(|name, value| name != "inFlight" || *value != 10);
+        }
         let found = view(&after[name])?;
 
         ensure!(found == expected, "{name} had {expected}\n\nand has {found}");
