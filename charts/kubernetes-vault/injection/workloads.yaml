@@ -261,8 +261,8 @@ variables:
   - name: endingPaths
     expression: |-
       variables.lastingReferences.map(text, text.findAll(
-          r'[\w.~/-]+/((creds|sts|static-creds)/[\w.-]+([\s#?"\x27]|$)|issue/[\w.-]+\?|static-cred/)').filter(path,
-        !path.matches('^(~|secret|kv)/|/data/') && !path.startsWith(variables.store + '/')))
+          r'[\w.~/-]*pki[\w./-]*/issue/[\w.-]+([\s#?"\x27]|$)|[\w.~/-]+/((creds|sts|static-creds)/[\w.-]+([\s#?"\x27]|$)|issue/[\w.-]+\?[\w=&./-]*|static-cred/)').filter(path,
+        !path.matches(r'^(~|secret|kv)/|/data/|\?((namespace|version)=[^&]*&?)+$') && !path.startsWith(variables.store + '/')))
   - name: credentialsEnd
     expression: |-
       variables.endingPaths.map(paths, size(paths) == 0 ? '' :

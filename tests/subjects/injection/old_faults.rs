@@ -98,6 +98,7 @@ pub(super) fn faults() -> Vec<(Value, &'static str)> {
         (labelled(&[("keep", "true"), ("secret-env", "B=database/creds/web#password")], "a"), "expire or rotate"),
         (labelled(&[], "vault:database/static-creds/web#password"), "expire or rotate"),
         (labelled(&[("secret-files", "tls/=pki/issue/web?common_name=a format=tls")], "a"), "expire or rotate"),
+        (labelled(&[("secret-files", "tls/=pki/issue/web format=tls")], "a"), "expire or rotate"),
     ];
     all.iter_mut().for_each(|(deployment, _)| deployment["spec"]["replicas"] = json!(0));
     all
@@ -130,6 +131,7 @@ fn without_a_fault() -> Vec<Value> {
         labelled("Deployment", &[("keep", "true"), ("secret-files", "db=database/creds/web format=json")], "a"),
         with_migration,
         labelled("Deployment", &[], "vault:apps/issue/tracker#token"),
+        labelled("Deployment", &[], "vault:apps/issue/tracker?namespace=team#token"),
         labelled("Deployment", &[("secret-files", "# db=database/creds/web\na=secret/a#k")], "a"),
         labelled("Deployment", &[], "vault:secret/shop/creds/db#password"),
     ]

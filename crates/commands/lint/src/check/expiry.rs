@@ -22,8 +22,11 @@ impl Ending {
         let ends = match parts.as_slice() {
             ["~" | "secret" | "kv", ..] => false,
             [_, .., "creds" | "sts" | "static-creds", _] => true,
-            // A KV secret may be about an issue too. A certificate has parameters, such as its name.
-            [_, .., "issue", _] => !source.parameters.is_empty(),
+            // A KV secret may be about an issue too. Most certificates have parameters, such as their name.
+            [mount @ .., "issue", _] if !mount.is_empty() => {
+                mount.iter().any(|part| part.contains("pki"))
+                    || source.parameters.iter().any(|(name, _)| name != "version")
+            }
             // The roles of LDAP can be in directories.
             _ => source.path.contains("/static-cred/"),
         };

@@ -26,9 +26,11 @@ fn variable_needs_a_restart_and_a_file_needs_the_sidecar() {
         }
     }
 
-    for reference in ["vault:secret/creds/web#k", "vault:apps/issue/tracker#k"] {
+    for reference in ["vault:secret/creds/web#k", "vault:apps/issue/tracker#k", "vault:apps/issue/tracker?version=2#k"]
+    {
         assert_eq!(codes(&[labelled(with_variable(reference), &[])]), NONE);
     }
+    assert_eq!(codes(&[labelled(with_variable("vault:pki/issue/web#certificate"), &[])]), ["refused-pod"]);
 }
 
 #[test]

@@ -260,7 +260,7 @@ fn new_leader_waits_only_for_the_sake_of_places() {
 
 #[test]
 fn wait_before_a_restart_in_place_doubles_and_ends() {
-    for (restarts, unready, due) in [(0, 0, 50), (1, 0, 100), (3, 0, 400), (40, 0, 3_200), (0, 900, 930)] {
+    for (restarts, unready, due) in [(0, 0, 50), (1, 0, 100), (3, 0, 400), (40, 0, 3_200), (5, 900, 930)] {
         let start = LastStart { at: at(0), unready_since: at(unready), restarts, allowed: Duration::from_secs(10) };
         let pod = Request { is_ready: false, in_place: Some(start), ..request("a", "web", None) };
         let scheduler = scheduler([Workload { is_ordered: true, ..workload(&pod, None, 0) }]);

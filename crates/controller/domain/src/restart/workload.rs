@@ -88,8 +88,10 @@ impl LastStart {
     /// The wait doubles with each restart, so that a slow start or a migration is not cut short again and again.
     pub(super) fn fails_at(self, usual: Duration) -> Timestamp {
         let first_wait = usual.saturating_mul(2).saturating_add(START_TIME);
+        // A pod that has been ready since this start was not cut short, however many rotations it has seen.
+        let doublings = if self.unready_since > self.at { 0 } else { self.restarts.min(Self::DOUBLINGS_MAX) };
 
-        self.at.plus(first_wait.saturating_mul(1 << self.restarts.min(Self::DOUBLINGS_MAX)))
+        self.at.plus(first_wait.saturating_mul(1 << doublings))
     }
 }
 

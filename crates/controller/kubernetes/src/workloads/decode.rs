@@ -56,8 +56,11 @@ fn last_start(pod: &Value) -> Option<LastStart> {
     });
 
     let time_at = |field: &Value| text(field).and_then(time);
-    let ends =
-        items(&pod["status"]["initContainerStatuses"]).map(|one| time_at(&one["state"]["terminated"]["finishedAt"]));
+    // An init container that fails again and again must not look like a new start each time.
+    let ends = items(&pod["status"]["initContainerStatuses"])
+        .map(|one| &one["state"]["terminated"])
+        .filter(|end| end["exitCode"] == 0)
+        .map(|end| time_at(&end["finishedAt"]));
     let started = time_at(&status["state"]["running"]["startedAt"])?;
 
     Some(LastStart {

@@ -50,9 +50,11 @@ async fn only_a_running_sidecar_with_the_rule_restarts_in_place() {
     let sidecar = |action: &str| json!({"name": "keep", "args": ["keep"], "restartPolicy": "Always", "restartPolicyRules": [{"action": action}]});
     let running = json!({"running": {"startedAt": "1970-01-01T00:00:00Z"}});
     let finished = json!({"terminated": {"exitCode": 0, "finishedAt": "1970-01-01T00:03:20Z"}});
+    let failed = json!({"terminated": {"exitCode": 1, "finishedAt": "1970-01-01T00:03:20Z"}});
 
     for (action, of_sidecar, of_migration, allowed) in [
         ("RestartAllContainers", &running, &finished, Some((200, 120))),
+        ("RestartAllContainers", &running, &failed, Some((0, 120))),
         ("RestartAllContainers", &running, &running, Some((0, 300))),
         ("RestartAllContainers", &Value::Null, &Value::Null, None),
         ("Restart", &running, &Value::Null, None),
